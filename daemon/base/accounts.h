@@ -13,16 +13,16 @@
 
 struct account {
     char name[LOGIN_NAME_MAX];
-    uid_t user;  /* not set for a group */
-    gid_t group; /* of a user: its primary group */
+    uid_t uid; /* not set for a group */
+    gid_t gid; /* of a user: its primary group */
 };
 
 /* These look up a user or a group by `name`, or by `id` if `name` is NULL. */
-int accounts_user(const char *name, uid_t id, struct account *out);
-int accounts_group(const char *name, gid_t id, struct account *out);
+int accounts_find_user(const char *name, uid_t id, struct account *out);
+int accounts_find_group(const char *name, gid_t id, struct account *out);
 
 /* Returns the ids of all groups of a user, and their number in `count`. The caller frees the array
  * with mem_free(). */
-gid_t *accounts_groups_of(const struct account *user, uint32_t *count);
+gid_t *accounts_list_user_groups(const struct account *user, uint32_t *count);
 
 #endif

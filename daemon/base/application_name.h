@@ -18,7 +18,7 @@ enum {
     "or of [cluster] applications. Stop one, or give workers the same name"
 
 /* Returns true if the text is a valid application name. Every name of a systemd unit is valid. */
-static inline bool application_is_name(const char *text, size_t size)
+static inline bool application_name_is_valid(const char *text, size_t size)
 {
     for (size_t i = 0; i < size; i++) {
         const bool is_letter = (text[i] | 0x20) >= 'a' && (text[i] | 0x20) <= 'z';
@@ -31,7 +31,7 @@ static inline bool application_is_name(const char *text, size_t size)
 }
 
 struct application_list { /* [cluster] applications */
-    bool is_set;          /* only the listed applications count, and each of them is expected */
+    bool is_configured;   /* only the listed applications count, and each of them is expected */
     uint32_t count;
     char names[APPLICATION_NAMES_MAX][APPLICATION_NAME_SIZE];
 };
@@ -42,7 +42,7 @@ enum { APPLICATION_LIST_UNSET = 1, APPLICATION_LIST_NONE = 3 };
  * part of the peer protocol. */
 static inline uint32_t application_list_hash(const struct application_list *list)
 {
-    uint32_t sum = list->is_set ? APPLICATION_LIST_NONE : APPLICATION_LIST_UNSET;
+    uint32_t sum = list->is_configured ? APPLICATION_LIST_NONE : APPLICATION_LIST_UNSET;
 
     for (uint32_t i = 0; i < list->count; i++) {
         sum += 2 * (uint32_t)hash64(0, list->names[i], strlen(list->names[i]));

@@ -45,7 +45,7 @@ size_t base64_decoded_max(size_t size)
     return size / 4 * 3 + 2;
 }
 
-static inline void encode_three(const uint8_t *from, uint8_t *to)
+static inline void encode_three_bytes(const uint8_t *from, uint8_t *to)
 {
     uint32_t word = (uint32_t)from[0] << 16 | (uint32_t)from[1] << 8 | from[2];
 
@@ -64,10 +64,10 @@ void base64_encode(const void *data, size_t size, struct buf *out)
     uint8_t *to = out->data + out->size;
     out->size += base64_encoded_size(size);
     for (; size >= 3; size -= 3, from += 3, to += 4) {
-        encode_three(from, to);
+        encode_three_bytes(from, to);
     }
     if (size > 0) {
-        encode_three((const uint8_t[]){from[0], size > 1 ? from[1] : 0, 0}, to);
+        encode_three_bytes((const uint8_t[]){from[0], size > 1 ? from[1] : 0, 0}, to);
         to[2] = size > 1 ? to[2] : '=';
         to[3] = '=';
     }
@@ -93,7 +93,7 @@ static size_t decode_groups(const uint8_t *from, size_t size, uint8_t *to)
     return count;
 }
 
-bool base64_decode_to(const char *text, size_t size, uint8_t *to, size_t *to_size)
+bool base64_decode_to_array(const char *text, size_t size, uint8_t *to, size_t *to_size)
 {
     size_t groups = decode_groups((const uint8_t *)text, size, to), at = 3 * groups;
     uint32_t bits = 0, count = 0, padding = 0;
@@ -123,7 +123,7 @@ bool base64_decode(const char *text, size_t size, struct buf *out)
     size_t decoded = 0;
 
     buf_reserve(out, base64_decoded_max(size));
-    bool is_valid = base64_decode_to(text, size, out->data + out->size, &decoded);
+    bool is_valid = base64_decode_to_array(text, size, out->data + out->size, &decoded);
     out->size += is_valid ? decoded : 0;
     return is_valid;
 }

@@ -11,7 +11,7 @@ void base64_encode(const void *data, size_t size, struct buf *out);
 bool base64_decode(const char *text, size_t size, struct buf *out);
 /* Like base64_decode(), but writes to `to`, which must have space for base64_decoded_max()
  * bytes. */
-bool base64_decode_to(const char *text, size_t size, uint8_t *to, size_t *to_size);
+bool base64_decode_to_array(const char *text, size_t size, uint8_t *to, size_t *to_size);
 size_t base64_encoded_size(size_t size);
 size_t base64_decoded_max(size_t size);
 

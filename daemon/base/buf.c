@@ -33,7 +33,7 @@ void buf_reserve(struct buf *b, size_t more)
 }
 
 /* Appends bytes to the buffer. It is inline, so that copying a number takes one instruction. */
-static inline void put(struct buf *b, const void *data, size_t size)
+static inline void append_bytes(struct buf *b, const void *data, size_t size)
 {
     buf_reserve(b, size);
     memcpy(b->data + b->size, data, size);
@@ -43,34 +43,34 @@ static inline void put(struct buf *b, const void *data, size_t size)
 void buf_put(struct buf *b, const void *data, size_t size)
 {
     if (size > 0) {
-        put(b, data, size);
+        append_bytes(b, data, size);
     }
 }
 
 void buf_put_u8(struct buf *b, uint8_t v)
 {
-    put(b, &v, sizeof v);
+    append_bytes(b, &v, sizeof v);
 }
 
 void buf_put_u16(struct buf *b, uint16_t v)
 {
     uint16_t le = htole16(v);
 
-    put(b, &le, sizeof le);
+    append_bytes(b, &le, sizeof le);
 }
 
 void buf_put_u32(struct buf *b, uint32_t v)
 {
     uint32_t le = htole32(v);
 
-    put(b, &le, sizeof le);
+    append_bytes(b, &le, sizeof le);
 }
 
 void buf_put_u64(struct buf *b, uint64_t v)
 {
     uint64_t le = htole64(v);
 
-    put(b, &le, sizeof le);
+    append_bytes(b, &le, sizeof le);
 }
 
 void buf_put_str(struct buf *b, const char *s)
@@ -137,7 +137,7 @@ void buf_put_hex(struct buf *b, const uint8_t *data, size_t size)
     }
 }
 
-void buf_drop(struct buf *b, size_t size)
+void buf_drop_front(struct buf *b, size_t size)
 {
     rd_assert(size <= b->size);
     if (size == 0) {
@@ -156,13 +156,13 @@ const char *buf_str(struct buf *b)
 
 struct cursor cursor_over(const void *data, size_t size)
 {
-    return (struct cursor){.data = data, .left = size, .bad = false};
+    return (struct cursor){.data = data, .left = size, .has_overrun = false};
 }
 
 const uint8_t *cursor_bytes(struct cursor *c, size_t size)
 {
-    if (c->bad || size > c->left) {
-        c->bad = true;
+    if (c->has_overrun || size > c->left) {
+        c->has_overrun = true;
         return NULL;
     }
     const uint8_t *at = c->data;
@@ -210,10 +210,10 @@ uint64_t cursor_u64(struct cursor *c)
     return cursor_number(c, 8);
 }
 
-void buf_put_visible(struct buf *out, const uint8_t *p, size_t size)
+void buf_put_escaping_controls(struct buf *out, const uint8_t *p, size_t size)
 {
     for (size_t i = 0, n; i < size; i += n) {
-        n = utf8_sequence(p + i, size - i);
+        n = utf8_sequence_length(p + i, size - i);
         if (n > 1 && utf8_is_control(utf8_decode(p + i, n))) {
             buf_printf(out, "\\u%04x", utf8_decode(p + i, n));
         } else {

@@ -1,8 +1,8 @@
 /* buf.h - a growing byte buffer, and a cursor that never reads beyond its end.
  *
  * All integers are little-endian. Ownership: a buf owns its bytes until buf_done(); a cursor
- * borrows. Errors: if a cursor has fewer bytes than requested, it sets `bad` and returns zeros
- * from then on. So a decoder has to check only once, at its end. Threads: any. */
+ * borrows. Errors: if a cursor has fewer bytes than requested, it sets `has_overrun` and returns
+ * zeros from then on. So a decoder has to check only once, at its end. Threads: any. */
 #ifndef RAFTD_BASE_BUF_H
 #define RAFTD_BASE_BUF_H
 
@@ -33,7 +33,7 @@ void buf_vprintf(struct buf *b, const char *format, va_list args)
 /* Appends the formatted reason for a failure to `why`, and returns `code`. */
 int buf_fail(struct buf *why, int code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-void buf_drop(struct buf *b, size_t size); /* removes the first bytes */
+void buf_drop_front(struct buf *b, size_t size); /* removes the first bytes */
 const char *buf_str(struct buf *b); /* the bytes with a NUL, which is not counted in `size` */
 
 /* number_format() writes decimal digits without printf(), which would take a tenth of the time of a
@@ -44,8 +44,8 @@ size_t number_format(uint64_t number, char digits[NUMBER_DIGITS_MAX]);
 
 struct cursor {
     const uint8_t *data;
-    size_t left; /* bytes not read yet */
-    bool bad;    /* bytes were missing: no result since is valid */
+    size_t left;      /* bytes not read yet */
+    bool has_overrun; /* bytes were missing: no result since is valid */
 };
 
 struct cursor cursor_over(const void *data, size_t size);
@@ -58,6 +58,6 @@ void cursor_copy(struct cursor *c, void *out, size_t size); /* copies nothing wh
 
 /* Appends a text, with \uXXXX in place of the control characters beyond ASCII. JSON text keeps its
  * meaning. */
-void buf_put_visible(struct buf *out, const uint8_t *p, size_t size);
+void buf_put_escaping_controls(struct buf *out, const uint8_t *p, size_t size);
 
 #endif

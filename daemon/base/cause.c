@@ -13,7 +13,7 @@ enum cause_value_kind { VALUE_NONE, VALUE_STATUS, VALUE_SIGNAL, VALUE_ERRNO, VAL
 enum { ERRNO_MAX = 255 };
 
 static const struct {
-    const char *word, *text; /* the text of a unit's cause follows the unit's name */
+    const char *code_name, *text; /* the text of a unit's cause follows the unit's name */
     enum cause_value_kind value;
 } codes[CAUSE_CODES] = {
     [CAUSE_NONE] = {"none", "no cause is known", VALUE_NONE},
@@ -41,13 +41,13 @@ static const struct {
     [CAUSE_UNREADY] = {"unready", "it is not ready to start", VALUE_NONE},
 };
 
-void cause_copy_text(char *field, size_t size, struct cursor text)
+void cause_copy_printable_text(char *field, size_t size, struct cursor text)
 {
     size_t used = 0;
 
     memset(field, 0, size);
     while (used < text.left) {
-        const size_t valid = utf8_sequence(text.data + used, text.left - used);
+        const size_t valid = utf8_sequence_length(text.data + used, text.left - used);
         const size_t step = valid ? valid : 1;
 
         if (used + step >= size) {
@@ -64,7 +64,7 @@ void cause_copy_text(char *field, size_t size, struct cursor text)
 
 /* ---- Text and JSON ---- */
 
-static bool is_of_unit(const struct cause *c)
+static bool is_systemd_unit_cause(const struct cause *c)
 {
     return c->code >= CAUSE_UNIT_FAILED && c->code <= CAUSE_UNIT_STOPPED;
 }
@@ -72,18 +72,18 @@ static bool is_of_unit(const struct cause *c)
 /* Returns what the cause's `value` means. For a failed unit, that depends on systemd's result. */
 static enum cause_value_kind value_kind_of(const struct cause *c)
 {
-    if (c->code != CAUSE_UNIT_FAILED || !c->value) {
+    if (c->code != CAUSE_UNIT_FAILED || !c->status_or_timeout) {
         return codes[c->code].value;
     }
-    if (strcmp(c->result, "signal") == 0 || strcmp(c->result, "core-dump") == 0) {
+    if (strcmp(c->systemd_result, "signal") == 0 || strcmp(c->systemd_result, "core-dump") == 0) {
         return VALUE_SIGNAL;
     }
-    return strcmp(c->result, "exit-code") == 0 ? VALUE_STATUS : VALUE_NONE;
+    return strcmp(c->systemd_result, "exit-code") == 0 ? VALUE_STATUS : VALUE_NONE;
 }
 
 /* Appends an explanation if `status` is one with which systemd exits when it cannot set up a
  * process; see systemd.exec(5). */
-static void put_systemd_status(uint32_t status, struct buf *out)
+static void explain_systemd_exit_status(uint32_t status, struct buf *out)
 {
     enum { FIRST = 200, EXEC = 203, LAST = 245 };
     static const char *const steps[LAST - FIRST + 1] = {[200 - FIRST] = "WorkingDirectory=",
@@ -139,8 +139,8 @@ static void put_systemd_status(uint32_t status, struct buf *out)
 
 void cause_put_text(const struct cause *c, const char *member, struct buf *out)
 {
-    if (is_of_unit(c)) {
-        buf_printf(out, "its unit %s%s", c->unit, c->unit[0] ? " " : "");
+    if (is_systemd_unit_cause(c)) {
+        buf_printf(out, "its unit %s%s", c->unit_name, c->unit_name[0] ? " " : "");
     }
     buf_put_str(out, codes[c->code].text);
     if (member && member[0]) {
@@ -148,27 +148,28 @@ void cause_put_text(const struct cause *c, const char *member, struct buf *out)
     }
     switch (value_kind_of(c)) {
     case VALUE_NONE:
-        buf_printf(out, "%s%s", c->result[0] ? ": " : "", c->result);
+        buf_printf(out, "%s%s", c->systemd_result[0] ? ": " : "", c->systemd_result);
         break;
     case VALUE_STATUS:
-        buf_printf(out, ": exit %" PRIu32, c->value);
-        if (is_of_unit(c)) {
-            put_systemd_status(c->value, out);
+        buf_printf(out, ": exit %" PRIu32, c->status_or_timeout);
+        if (is_systemd_unit_cause(c)) {
+            explain_systemd_exit_status(c->status_or_timeout, out);
         }
         break;
     case VALUE_SIGNAL:
-        buf_printf(out, ": signal %" PRIu32, c->value);
+        buf_printf(out, ": signal %" PRIu32, c->status_or_timeout);
         break;
     case VALUE_ERRNO:
-        buf_printf(out, ": %s", err_text(-(int)min_u32(c->value, ERRNO_MAX)));
+        buf_printf(out, ": %s", err_text(-(int)min_u32(c->status_or_timeout, ERRNO_MAX)));
         break;
     case VALUE_TIMEOUT:
-        buf_printf(out, ": timeout after %s", human_duration_text(c->value).text);
+        buf_printf(out, ": timeout after %s", human_duration_text(c->status_or_timeout).text);
         break;
     }
 }
 
-void cause_put_fields(struct jw *j, const struct cause *c, const char *member, bool is_privileged)
+void cause_put_json_fields(struct jw *j, const struct cause *c, const char *member,
+                           bool is_privileged)
 {
     static const char *const keys[] = {[VALUE_STATUS] = "status",
                                        [VALUE_SIGNAL] = "signal",
@@ -178,20 +179,20 @@ void cause_put_fields(struct jw *j, const struct cause *c, const char *member, b
     struct buf text = BUF_INIT;
 
     cause_put_text(c, member, &text);
-    jw_str(j, "code", codes[c->code].word);
+    jw_str(j, "code", codes[c->code].code_name);
     jw_str(j, "text", buf_str(&text));
     buf_done(&text);
     if (key) {
-        jw_u64(j, key, c->value);
+        jw_u64(j, key, c->status_or_timeout);
     }
-    if (c->unit[0]) {
-        jw_str(j, "unit", c->unit);
+    if (c->unit_name[0]) {
+        jw_str(j, "unit", c->unit_name);
     }
-    if (c->result[0]) {
-        jw_str(j, "result", c->result);
+    if (c->systemd_result[0]) {
+        jw_str(j, "result", c->systemd_result);
     }
-    if (is_privileged && c->output[0]) {
-        jw_str(j, "output", c->output);
+    if (is_privileged && c->last_output_line[0]) {
+        jw_str(j, "output", c->last_output_line);
     }
 }
 
@@ -203,13 +204,13 @@ void cause_put_json(struct jw *j, const char *key, const struct cause *c, const 
         return;
     }
     jw_object(j, key);
-    cause_put_fields(j, c, member, is_privileged);
+    cause_put_json_fields(j, c, member, is_privileged);
     jw_object_end(j);
 }
 
 /* ---- The encoding: u8 code, u32 value, and three texts, each after its size as a u8 ---- */
 
-static void put_text(const char *text, struct buf *out)
+static void encode_text_field(const char *text, struct buf *out)
 {
     buf_put_u8(out, (uint8_t)strlen(text));
     buf_put_str(out, text);
@@ -218,26 +219,26 @@ static void put_text(const char *text, struct buf *out)
 void cause_encode(const struct cause *c, struct buf *out)
 {
     buf_put_u8(out, (uint8_t)c->code);
-    buf_put_u32(out, c->value);
-    put_text(c->unit, out);
-    put_text(c->result, out);
-    put_text(c->output, out);
+    buf_put_u32(out, c->status_or_timeout);
+    encode_text_field(c->unit_name, out);
+    encode_text_field(c->systemd_result, out);
+    encode_text_field(c->last_output_line, out);
 }
 
-static void take_text(struct cursor *in, char *field, size_t size)
+static void decode_text_field(struct cursor *in, char *field, size_t size)
 {
     const size_t length = cursor_u8(in);
     const uint8_t *text = cursor_bytes(in, length);
 
-    cause_copy_text(field, size, cursor_over(text, in->bad ? 0 : length));
+    cause_copy_printable_text(field, size, cursor_over(text, in->has_overrun ? 0 : length));
 }
 
 /* Decodes a text field, and clears it unless it is a single word like the name of a unit. Any local
  * user can report a cause, and these fields appear in public messages. */
-static void take_word(struct cursor *in, char *field, size_t size)
+static void decode_name_field(struct cursor *in, char *field, size_t size)
 {
-    take_text(in, field, size);
-    if (!application_is_name(field, strlen(field))) {
+    decode_text_field(in, field, size);
+    if (!application_name_is_valid(field, strlen(field))) {
         memset(field, 0, size);
     }
 }
@@ -247,11 +248,11 @@ struct cause cause_decode(struct cursor *in)
     const uint8_t code = cursor_u8(in);
     struct cause c = {.code = code < CAUSE_CODES ? (enum cause_code)code : CAUSE_OTHER};
 
-    c.value = cursor_u32(in);
-    take_word(in, c.unit, sizeof c.unit);
-    take_word(in, c.result, sizeof c.result);
-    take_text(in, c.output, sizeof c.output);
-    if (in->bad || !c.code) {
+    c.status_or_timeout = cursor_u32(in);
+    decode_name_field(in, c.unit_name, sizeof c.unit_name);
+    decode_name_field(in, c.systemd_result, sizeof c.systemd_result);
+    decode_text_field(in, c.last_output_line, sizeof c.last_output_line);
+    if (in->has_overrun || !c.code) {
         return (struct cause){0};
     }
     return c;

@@ -44,12 +44,13 @@ enum { CAUSE_ENCODED_MAX = 5 + CAUSE_UNIT_SIZE + CAUSE_RESULT_SIZE + CAUSE_OUTPU
 
 struct cause { /* it has no padding */
     enum cause_code code;
-    uint32_t value;
-    char unit[CAUSE_UNIT_SIZE];
-    char result[CAUSE_RESULT_SIZE]; /* systemd's Result=, such as "exit-code"; "": not known */
+    uint32_t status_or_timeout;
+    char unit_name[CAUSE_UNIT_SIZE];
+    char systemd_result
+        [CAUSE_RESULT_SIZE]; /* systemd's Result=, such as "exit-code"; "": not known */
     /* The last line that a script has printed, as printable UTF-8. It may contain a secret, so only
      * privileged users may see it. All other fields are public. */
-    char output[CAUSE_OUTPUT_SIZE];
+    char last_output_line[CAUSE_OUTPUT_SIZE];
 };
 
 static inline bool cause_is_failure(const struct cause *c)
@@ -57,21 +58,23 @@ static inline bool cause_is_failure(const struct cause *c)
     return c->code != CAUSE_NONE && c->code != CAUSE_STOPPED;
 }
 
-static inline bool cause_is_of_check(const struct cause *c)
+static inline bool cause_is_check_failure(const struct cause *c)
 {
     return c->code >= CAUSE_CHECK_EXIT && c->code <= CAUSE_CHECK_NOT_RUN;
 }
 
 /* Copies as many whole characters of `text` as fit into a field of `size` bytes, and fills the rest
  * with zeros. Control characters and invalid bytes become '?'. */
-void cause_copy_text(char *field, size_t size, struct cursor text);
+void cause_copy_printable_text(char *field, size_t size, struct cursor text);
 
 /* Appends the cause as a clause about the service: "its check fails on web2: exit 7". `member` is
  * the name for that place; NULL or "": none is named. The text never contains the output. */
 void cause_put_text(const struct cause *c, const char *member, struct buf *out);
 
-/* Adds the fields of the cause to an open JSON object. `output` is added only if `is_privileged`. */
-void cause_put_fields(struct jw *j, const struct cause *c, const char *member, bool is_privileged);
+/* Adds the fields of the cause to an open JSON object. `last_output_line` is added only if
+ * `is_privileged`. */
+void cause_put_json_fields(struct jw *j, const struct cause *c, const char *member,
+                           bool is_privileged);
 /* Writes the cause as a JSON object under `key`, or null if `c` is NULL or has no code. */
 void cause_put_json(struct jw *j, const char *key, const struct cause *c, const char *member,
                     bool is_privileged);

@@ -9,7 +9,7 @@
 static check_context_cb *context_cb;
 static void *context_arg;
 
-void check_set_context(check_context_cb *cb, void *arg)
+void check_set_context_callback(check_context_cb *cb, void *arg)
 {
     context_cb = cb;
     context_arg = arg;

@@ -14,7 +14,7 @@ typedef void check_context_cb(void *arg, char *text, unsigned text_size);
 
 /* Sets the callback that describes the process after a failed assertion; NULL removes it. Call it
  * at startup, on the loop thread. */
-void check_set_context(check_context_cb *cb, void *arg);
+void check_set_context_callback(check_context_cb *cb, void *arg);
 
 [[noreturn]] void check_fail(const char *expr, const char *file, int line, const char *function);
 

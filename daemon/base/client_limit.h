@@ -10,15 +10,15 @@
 struct client_limit {
     const char *name, *advice;
     uint64_t value;
-    mono_ms reached_until; /* a minute after it was last reached */
+    mono_ms counts_as_reached_until; /* a minute after it was last reached */
 };
 
 /* Records that the limit was reached. Logs a warning under the given module name, unless the limit
  * was already reached in the last minute. */
-void client_limit_reach(struct client_limit *limit, const char *module, mono_ms now);
+void client_limit_record_reached(struct client_limit *limit, const char *module, mono_ms now);
 
 /* Returns how many of the process's descriptors long-lived clients may use. The rest is kept for
  * members, files and commands. */
-uint64_t client_limit_descriptors(uint64_t descriptors);
+uint64_t client_limit_usable_fds(uint64_t descriptors);
 
 #endif

@@ -6,7 +6,7 @@
 
 /* Computes CRC32C four bits at a time with a small table, for processors without the instruction.
  * The polynomial is 0x82f63b78 (reflected). Entry n is n after four steps. */
-static uint32_t crc_table(uint32_t crc, const uint8_t *p, size_t size)
+static uint32_t crc_with_table(uint32_t crc, const uint8_t *p, size_t size)
 {
     static const uint32_t table[16] = {0x00000000U, 0x105ec76fU, 0x20bd8edeU, 0x30e349b1U,
                                        0x417b1dbcU, 0x5125dad3U, 0x61c69362U, 0x7198540dU,
@@ -24,8 +24,8 @@ static uint32_t crc_table(uint32_t crc, const uint8_t *p, size_t size)
 #if defined(__x86_64__)
 #define HAS_INSTRUCTION() __builtin_cpu_supports("sse4.2")
 
-__attribute__((target("sse4.2"))) static uint32_t crc_instruction(uint32_t crc, const uint8_t *p,
-                                                                  size_t size)
+__attribute__((target("sse4.2"))) static uint32_t
+crc_with_cpu_instruction(uint32_t crc, const uint8_t *p, size_t size)
 {
     uint64_t c = crc;
 
@@ -45,7 +45,7 @@ __attribute__((target("sse4.2"))) static uint32_t crc_instruction(uint32_t crc, 
 
 /* Computes CRC32C with ARM's instructions. It uses assembly, because gcc and clang name the
  * builtins and their target differently. */
-static uint32_t crc_instruction(uint32_t crc, const uint8_t *p, size_t size)
+static uint32_t crc_with_cpu_instruction(uint32_t crc, const uint8_t *p, size_t size)
 {
     for (; size >= 8; size -= 8, p += 8) {
         uint64_t word;
@@ -63,10 +63,10 @@ uint32_t crc32c(uint32_t crc, const void *data, size_t size)
 {
 #ifdef HAS_INSTRUCTION
     if (HAS_INSTRUCTION()) {
-        return ~crc_instruction(~crc, data, size);
+        return ~crc_with_cpu_instruction(~crc, data, size);
     }
 #endif
-    return ~crc_table(~crc, data, size);
+    return ~crc_with_table(~crc, data, size);
 }
 
 /* The finalizer of MurmurHash3 (Appleby): each bit of the input changes all bits of the output. */

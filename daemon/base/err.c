@@ -6,7 +6,7 @@
 struct err_row {
     int code;
     const char *name;
-    int exit_ctl;
+    int raftctl_exit_status;
     const char *text;
 };
 
@@ -39,14 +39,14 @@ const char *err_text(int code)
     return text ? text : "unknown error";
 }
 
-int err_exit_ctl(int code)
+int err_raftctl_exit_status(int code)
 {
     const struct err_row *row = err_find(code);
 
-    return row ? row->exit_ctl : (code == 0 ? 0 : 1);
+    return row ? row->raftctl_exit_status : (code == 0 ? 0 : 1);
 }
 
-int err_exit_daemon(int code)
+int err_raftd_exit_status(int code)
 {
     switch (-code) {
     case 0:

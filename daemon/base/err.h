@@ -81,9 +81,9 @@ const char *err_name(int code);
 const char *err_text(int code);
 
 /* Returns raftctl's exit status for a result code. */
-int err_exit_ctl(int code);
+int err_raftctl_exit_status(int code);
 
 /* Returns raftd's exit status if it ends because of this code. */
-int err_exit_daemon(int code);
+int err_raftd_exit_status(int code);
 
 #endif

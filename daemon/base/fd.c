@@ -56,7 +56,7 @@ int stdfd_ensure_open(void)
     return 0;
 }
 
-static mode_t type_of(int fd)
+static mode_t file_type_of_fd(int fd)
 {
     struct stat st;
 
@@ -65,7 +65,7 @@ static mode_t type_of(int fd)
 
 int stdfd_reopen_nonblocking(int fd)
 {
-    return type_of(fd) == S_IFIFO || isatty(fd)
+    return file_type_of_fd(fd) == S_IFIFO || isatty(fd)
                ? open(fd == STDOUT_FILENO ? "/proc/self/fd/1" : "/proc/self/fd/2",
                       O_WRONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC)
                : -1;
@@ -82,7 +82,7 @@ static ssize_t write_if_ready(int fd, const void *data, size_t size)
     }
     struct iovec piece = {.iov_len = size < PIPE_BUF ? size : PIPE_BUF};
     memcpy((void *)&piece.iov_base, (const void *)&data, sizeof data); /* it is only read */
-    if (type_of(fd) == S_IFIFO) {
+    if (file_type_of_fd(fd) == S_IFIFO) {
         const ssize_t n = pwritev2(fd, &piece, 1, -1, RWF_NOWAIT);
 
         if (n >= 0 || errno == EAGAIN) {
@@ -92,9 +92,9 @@ static ssize_t write_if_ready(int fd, const void *data, size_t size)
     return writev(fd, &piece, 1);
 }
 
-ssize_t stdfd_write_now(int fd, const void *data, size_t size)
+ssize_t stdfd_write_nonblocking(int fd, const void *data, size_t size)
 {
-    if (type_of(fd) == S_IFSOCK) {
+    if (file_type_of_fd(fd) == S_IFSOCK) {
         return send(fd, data, size, MSG_DONTWAIT | MSG_NOSIGNAL);
     }
     const int own = stdfd_reopen_nonblocking(fd);

@@ -28,6 +28,6 @@ int stdfd_reopen_nonblocking(int fd);
 
 /* Writes as much to descriptor 1 or 2 as it takes without blocking. Returns the number of bytes, or
  * -1 with errno, which is EAGAIN if it is full. Async-signal-safe. */
-ssize_t stdfd_write_now(int fd, const void *data, size_t size);
+ssize_t stdfd_write_nonblocking(int fd, const void *data, size_t size);
 
 #endif

@@ -61,7 +61,7 @@ struct human_text human_time_text(uint64_t at_ms, uint64_t now_ms)
     return out;
 }
 
-struct human_label human_node_text(uint64_t id, const char *name)
+struct human_label human_name_with_id(uint64_t id, const char *name)
 {
     struct human_label out;
 
@@ -73,12 +73,12 @@ struct human_label human_node_text(uint64_t id, const char *name)
     return out;
 }
 
-struct human_label human_member(uint64_t id, const char *name, bool has_namesake)
+struct human_label human_member_name(uint64_t id, const char *name, bool has_namesake)
 {
     struct human_label out;
 
     if (has_namesake || !name || !name[0]) {
-        return human_node_text(id, name);
+        return human_name_with_id(id, name);
     }
     (void)snprintf(out.text, sizeof out.text, "%.64s", name);
     return out;

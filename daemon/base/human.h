@@ -22,9 +22,9 @@ struct human_label {
 };
 /* Names a member in a sentence: "web3". The id is shown only where the name is not enough:
  * "web3 (node 3)" if another member has the same name, and "node 3" if `name` is NULL or empty. */
-struct human_label human_member(uint64_t id, const char *name, bool has_namesake);
+struct human_label human_member_name(uint64_t id, const char *name, bool has_namesake);
 /* Returns a member's name with its id, "web3 (node 3)", for messages about its identity, such as
  * its addition or removal. */
-struct human_label human_node_text(uint64_t id, const char *name);
+struct human_label human_name_with_id(uint64_t id, const char *name);
 
 #endif

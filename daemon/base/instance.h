@@ -22,16 +22,16 @@ enum instance_state {                   /* the numbers are stored, and are in bo
 enum { INSTANCE_LABEL_SIZE = 64 }; /* bytes, with the NUL */
 enum { INSTANCE_ENCODED_MAX = 10 + INSTANCE_LABEL_SIZE + CAUSE_ENCODED_MAX };
 
-struct instance_facts { /* it has no padding */
-    uint16_t state;     /* enum instance_state */
-    bool has_check;     /* a check or a unit confirms that it is up */
+struct instance_facts {    /* it has no padding */
+    uint16_t state;        /* enum instance_state */
+    bool has_health_check; /* a check or a unit confirms that it is up */
     /* True: `cause` says how the last run has ended, or why it is stopping. False: `cause` says why
      * the instance is not up at the moment. */
     bool has_ended;
-    uint32_t start_ms; /* its start allowance, --check-start; 0: it has none */
+    uint32_t start_allowance_ms; /* its start allowance, --check-start; 0: it has none */
     /* For how long its check had been failing when that counted as the instance's failure; 0: no
      * check has failed. The failures within the start allowance are not included. */
-    uint32_t failing_ms;
+    uint32_t check_failed_for_ms;
     struct cause cause;
     char label[INSTANCE_LABEL_SIZE]; /* --label, as printable UTF-8. It is public */
 };

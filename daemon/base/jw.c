@@ -9,22 +9,22 @@
 
 struct jw jw_begin(struct buf *out)
 {
-    return (struct jw){.out = out, .comma = false};
+    return (struct jw){.out = out, .needs_comma = false};
 }
 
-struct jw jw_open(struct buf *out)
+struct jw jw_begin_object(struct buf *out)
 {
     buf_put_u8(out, '{');
     return jw_begin(out);
 }
 
-struct jw jw_reopen(struct buf *out)
+struct jw jw_reopen_object(struct buf *out)
 {
     out->size--;
-    return (struct jw){.out = out, .comma = true};
+    return (struct jw){.out = out, .needs_comma = true};
 }
 
-static void put_escape(struct buf *out, uint8_t c)
+static void put_escape_sequence(struct buf *out, uint8_t c)
 {
     static const char special[] = "\"\\\b\f\n\r\t", letters[] = "\"\\bfnrt";
     const char *hit = c ? strchr(special, c) : NULL;
@@ -36,9 +36,9 @@ static void put_escape(struct buf *out, uint8_t c)
     }
 }
 
-static void put_escaped(struct buf *out, const uint8_t *p, size_t size)
+static void put_quoted_string(struct buf *out, const uint8_t *p, size_t size)
 {
-    size_t first = utf8_count_plain(p, size);
+    size_t first = utf8_count_plain_ascii(p, size);
     uint8_t highest = first == size || utf8_is_valid(p, size) ? 0xff : 0x7f;
 
     buf_put_u8(out, '"');
@@ -50,7 +50,7 @@ static void put_escaped(struct buf *out, const uint8_t *p, size_t size)
         }
         buf_put(out, p + plain, i - plain);
         if (i < size) {
-            put_escape(out, p[i]);
+            put_escape_sequence(out, p[i]);
         }
     }
     buf_put_u8(out, '"');
@@ -58,10 +58,10 @@ static void put_escaped(struct buf *out, const uint8_t *p, size_t size)
 
 static void put_key(struct jw *j, const char *key, const char *suffix)
 {
-    if (j->comma) {
+    if (j->needs_comma) {
         buf_put_u8(j->out, ',');
     }
-    j->comma = true;
+    j->needs_comma = true;
     if (key) {
         buf_put_u8(j->out, '"');
         buf_put_str(j->out, key);
@@ -74,13 +74,13 @@ static void open_scope(struct jw *j, const char *key, char bracket)
 {
     put_key(j, key, "");
     buf_put_u8(j->out, (uint8_t)bracket);
-    j->comma = false;
+    j->needs_comma = false;
 }
 
 static void close_scope(struct jw *j, char bracket)
 {
     buf_put_u8(j->out, (uint8_t)bracket);
-    j->comma = true;
+    j->needs_comma = true;
 }
 
 void jw_object(struct jw *j, const char *key)
@@ -132,7 +132,7 @@ void jw_bool(struct jw *j, const char *key, bool v)
     buf_put_str(j->out, v ? "true" : "false");
 }
 
-void jw_flag(struct jw *j, const char *key, bool v)
+void jw_bool_if_true(struct jw *j, const char *key, bool v)
 {
     if (v) {
         jw_bool(j, key, true);
@@ -148,7 +148,7 @@ void jw_null(struct jw *j, const char *key)
 void jw_strn(struct jw *j, const char *key, const void *v, size_t size)
 {
     put_key(j, key, "");
-    put_escaped(j->out, v, size);
+    put_quoted_string(j->out, v, size);
 }
 
 void jw_str(struct jw *j, const char *key, const char *v)
@@ -165,7 +165,7 @@ void jw_str_or_null(struct jw *j, const char *key, const char *v)
     jw_str(j, key, v && *v ? v : NULL);
 }
 
-void jw_bytes(struct jw *j, const char *key, const void *v, size_t size)
+void jw_str_or_base64(struct jw *j, const char *key, const void *v, size_t size)
 {
     if (utf8_is_valid(v, size)) {
         jw_strn(j, key, v, size);

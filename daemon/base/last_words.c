@@ -6,16 +6,16 @@
 
 #include "base/utf8.h"
 
-ssize_t last_words_put_plain(const void *text, size_t size)
+ssize_t last_words_write_stderr(const void *text, size_t size)
 {
     return write(STDERR_FILENO, text, size);
 }
 
 static struct {
-    bool journal, json;
-    last_words_put *put;
+    bool is_journald, is_json;
+    last_words_put *write_fn;
     const char *program;
-} state = {.put = last_words_put_plain, .program = "raftd"};
+} state = {.write_fn = last_words_write_stderr, .program = "raftd"};
 
 void last_words_set_program(const char *program)
 {
@@ -24,9 +24,9 @@ void last_words_set_program(const char *program)
 
 void last_words_init(bool journal, bool json, last_words_put *put)
 {
-    state.journal = journal;
-    state.json = json;
-    state.put = put;
+    state.is_journald = journal;
+    state.is_json = json;
+    state.write_fn = put;
 }
 
 struct fatal_line {
@@ -34,7 +34,7 @@ struct fatal_line {
     size_t size;
 };
 
-static void put_last(struct fatal_line *l, const char *text)
+static void append_to_line(struct fatal_line *l, const char *text)
 {
     size_t size = strnlen(text, sizeof l->text - l->size);
 
@@ -44,7 +44,7 @@ static void put_last(struct fatal_line *l, const char *text)
 
 /* Appends text escaped for a JSON string. A character that needs more than a backslash becomes a
  * question mark. */
-static void put_last_escaped(struct fatal_line *l, const char *text)
+static void append_json_escaped(struct fatal_line *l, const char *text)
 {
     bool utf8 = utf8_is_valid(text, strlen(text));
 
@@ -56,7 +56,7 @@ static void put_last_escaped(struct fatal_line *l, const char *text)
             piece[0] = '\\';
             piece[1] = *p;
         }
-        put_last(l, piece);
+        append_to_line(l, piece);
     }
 }
 
@@ -64,18 +64,18 @@ void last_words_print(const char *words)
 {
     struct fatal_line l = {.size = 0};
 
-    if (state.journal) {
-        put_last(&l, "<3>");
+    if (state.is_journald) {
+        append_to_line(&l, "<3>");
     }
-    if (state.json) {
-        put_last(&l, "{\"level\":\"error\",\"room\":\"raftd\",\"message\":\"");
-        put_last_escaped(&l, words);
-        put_last(&l, "\"}\n");
+    if (state.is_json) {
+        append_to_line(&l, "{\"level\":\"error\",\"room\":\"raftd\",\"message\":\"");
+        append_json_escaped(&l, words);
+        append_to_line(&l, "\"}\n");
     } else {
-        put_last(&l, state.program);
-        put_last(&l, state.program[0] ? ": " : "");
-        put_last(&l, words);
-        put_last(&l, "\n");
+        append_to_line(&l, state.program);
+        append_to_line(&l, state.program[0] ? ": " : "");
+        append_to_line(&l, words);
+        append_to_line(&l, "\n");
     }
-    (void)state.put(l.text, l.size);
+    (void)state.write_fn(l.text, l.size);
 }

@@ -9,7 +9,7 @@
 typedef ssize_t last_words_put(const void *text, size_t size);
 
 /* Writes with a plain write(), which may block unless this process has reopened stderr itself. */
-last_words_put last_words_put_plain;
+last_words_put last_words_write_stderr;
 
 /* Sets the program name that begins the line: a string literal, or "". The default is "raftd". */
 void last_words_set_program(const char *program);

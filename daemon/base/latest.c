@@ -5,12 +5,12 @@
 #include "base/crc.h"
 #include "base/mem.h"
 
-static bool is_same(struct cursor a, struct cursor b)
+static bool is_same_key(struct cursor a, struct cursor b)
 {
     return a.left == b.left && memcmp(a.data, b.data, a.left) == 0;
 }
 
-bool *latest_find(const void *list, uint32_t count, latest_key_fn *key_of)
+bool *latest_flag_last_per_key(const void *list, uint32_t count, latest_key_fn *key_of)
 {
     bool *is_latest = mem_zalloc((size_t)count + 1);
     size_t size = 2;
@@ -23,7 +23,7 @@ bool *latest_find(const void *list, uint32_t count, latest_key_fn *key_of)
         const struct cursor key = key_of(list, i);
         size_t at = hash64(0, key.data, key.left) & (size - 1);
 
-        while (seen[at] && !is_same(key, key_of(list, seen[at] - 1))) {
+        while (seen[at] && !is_same_key(key, key_of(list, seen[at] - 1))) {
             at = (at + 1) & (size - 1);
         }
         if (!seen[at]) {

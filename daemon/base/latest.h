@@ -8,6 +8,6 @@ typedef struct cursor latest_key_fn(const void *list, uint32_t number);
 
 /* Returns an array with one flag for each item, which is true if no later item has the same key.
  * The caller frees the array. */
-bool *latest_find(const void *list, uint32_t count, latest_key_fn *key_of);
+bool *latest_flag_last_per_key(const void *list, uint32_t count, latest_key_fn *key_of);
 
 #endif

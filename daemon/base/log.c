@@ -27,15 +27,15 @@ enum { FLUSH_MS = 2000 };
 static struct {
     enum log_level level;
     enum log_format format;
-    bool journal;
-    last_words_put *put;
+    bool is_journald;
+    last_words_put *write_fn;
     log_receiver *receiver;
-} log_state = {.level = LOG_INFO, .put = last_words_put_plain};
+} log_state = {.level = LOG_INFO, .write_fn = last_words_write_stderr};
 
 static struct {
-    pthread_mutex_t mutex; /* no other thread may fill the pipe between poll() and write() */
-    uint64_t dropped;      /* lines dropped since the last one that was written */
-    bool cut;              /* only a part of the last line was written */
+    pthread_mutex_t mutex;     /* no other thread may fill the pipe between poll() and write() */
+    uint64_t dropped_lines;    /* lines dropped since the last one that was written */
+    bool is_last_line_partial; /* only a part of the last line was written */
 } sink = {.mutex = PTHREAD_MUTEX_INITIALIZER};
 
 static const struct {
@@ -60,9 +60,9 @@ bool log_stderr_is_journal(void)
            st.st_dev == (dev_t)device && st.st_ino == (ino_t)inode;
 }
 
-static ssize_t put_now(const void *text, size_t size)
+static ssize_t write_stderr_nonblocking(const void *text, size_t size)
 {
-    return stdfd_write_now(STDERR_FILENO, text, size);
+    return stdfd_write_nonblocking(STDERR_FILENO, text, size);
 }
 
 /* Chooses how to write to stderr without blocking. If possible, stderr is replaced by a private
@@ -75,22 +75,22 @@ static void choose_stderr_writer(void)
         (void)dup2(own, STDERR_FILENO);
         (void)close(own);
     }
-    log_state.put = own >= 0 ? last_words_put_plain : put_now;
+    log_state.write_fn = own >= 0 ? last_words_write_stderr : write_stderr_nonblocking;
 }
 
 void log_init(enum log_level level, enum log_format format)
 {
     log_state.level = level;
     log_state.format = format;
-    log_state.journal = log_stderr_is_journal();
+    log_state.is_journald = log_stderr_is_journal();
     choose_stderr_writer();
-    last_words_init(log_state.journal, format == LOG_FORMAT_JSON, log_state.put);
+    last_words_init(log_state.is_journald, format == LOG_FORMAT_JSON, log_state.write_fn);
 }
 
-void log_use_thread(uint32_t wait_ms)
+void log_start_writer_thread(uint32_t wait_ms)
 {
     if (log_file_start(wait_ms)) {
-        log_state.put = log_file_put;
+        log_state.write_fn = log_file_put;
     }
 }
 
@@ -110,7 +110,7 @@ void log_set_level(enum log_level level)
     log_state.level = level;
 }
 
-void log_divert(log_receiver *receiver)
+void log_divert_to_callback(log_receiver *receiver)
 {
     log_state.receiver = receiver;
 }
@@ -147,7 +147,7 @@ static void time_text(char *text, size_t size)
 
 /* Returns true if a log value needs no quotes: it has nothing that could end the value or the line,
  * or control a terminal. */
-static bool is_plain(const char *text)
+static bool needs_no_quotes(const char *text)
 {
     for (const char *p = text; *p; p++) {
         if ((unsigned char)*p <= ' ' || *p == 0x7f || *p == '"' || *p == '\\' || *p == '=') {
@@ -178,7 +178,7 @@ static void put_field_text(struct buf *out, const struct log_field *f)
         return; /* only in text; in JSON every field is present */
     }
     buf_printf(out, " %s=", f->key);
-    if (f->kind == LOG_KIND_STR && is_plain(f->text)) {
+    if (f->kind == LOG_KIND_STR && needs_no_quotes(f->text)) {
         buf_put_str(out, f->text);
     } else {
         put_value(&j, NULL, f);
@@ -196,7 +196,7 @@ static void put_field(struct buf *line, struct jw *json, const struct log_field 
     } else {
         put_field_text(line, f);
     }
-    buf_put_visible(&field, line->data + begin, line->size - begin);
+    buf_put_escaping_controls(&field, line->data + begin, line->size - begin);
     line->size = begin;
     buf_put(line, buf_str(&field), field.size);
     buf_done(&field);
@@ -227,7 +227,7 @@ static void format_line(struct buf *line, enum log_level level, const char *modu
     char when[64];
 
     time_text(when, sizeof when);
-    if (log_state.journal) {
+    if (log_state.is_journald) {
         buf_printf(line, "<%d>", levels[level].priority);
     }
     if (log_state.format == LOG_FORMAT_JSON) {
@@ -239,7 +239,7 @@ static void format_line(struct buf *line, enum log_level level, const char *modu
         put_fields(line, &j, args);
         jw_object_end(&j);
     } else {
-        if (!log_state.journal) {
+        if (!log_state.is_journald) {
             buf_printf(line, "%s %-7s ", when, levels[level].name);
         }
         buf_printf(line, "%s: %s", module, message);
@@ -250,12 +250,12 @@ static void format_line(struct buf *line, enum log_level level, const char *modu
 
 /* Writes a line to stderr, and returns true if all of it was written. The caller holds the
  * mutex. */
-static bool put_line(const struct buf *line)
+static bool write_line_to_stderr(const struct buf *line)
 {
-    ssize_t n = log_state.put(line->data, line->size);
+    ssize_t n = log_state.write_fn(line->data, line->size);
 
     if (n > 0) {
-        sink.cut = (size_t)n < line->size;
+        sink.is_last_line_partial = (size_t)n < line->size;
     }
     return n == (ssize_t)line->size;
 }
@@ -267,13 +267,13 @@ static bool report_dropped(const char *message, ...)
     struct buf line = BUF_INIT;
     va_list args;
 
-    if (sink.cut) {
+    if (sink.is_last_line_partial) {
         buf_put_u8(&line, '\n');
     }
     va_start(args, message);
     format_line(&line, LOG_WARNING, "log", message, args);
     va_end(args);
-    bool is_written = put_line(&line);
+    bool is_written = write_line_to_stderr(&line);
     buf_done(&line);
     return is_written;
 }
@@ -295,12 +295,12 @@ void log_write(enum log_level level, const char *module, const char *message, ..
     format_line(&line, level, module, message, args);
     va_end(args);
     (void)pthread_mutex_lock(&sink.mutex);
-    if (sink.dropped && report_dropped("lines are missing here: stderr did not accept them",
-                                       LOG_U64("dropped", sink.dropped), LOG_END)) {
-        sink.dropped = 0;
+    if (sink.dropped_lines && report_dropped("lines are missing here: stderr did not accept them",
+                                             LOG_U64("dropped", sink.dropped_lines), LOG_END)) {
+        sink.dropped_lines = 0;
     }
-    if (sink.dropped || !put_line(&line)) {
-        sink.dropped++;
+    if (sink.dropped_lines || !write_line_to_stderr(&line)) {
+        sink.dropped_lines++;
     }
     (void)pthread_mutex_unlock(&sink.mutex);
     buf_done(&line);

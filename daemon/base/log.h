@@ -9,7 +9,7 @@
  * is full, the line is dropped. A later line says how many were dropped. Libraries write to stderr,
  * too. A full pipe or terminal does not block them either, if log_init() could open it again with
  * O_NONBLOCK. Before log_init(), and in raftctl, which does not call it, a line waits while stderr
- * is full. A file needs log_use_thread().
+ * is full. A file needs log_start_writer_thread().
  *
  * A line has at most PIPE_BUF bytes. Fields that do not fit are left out, and `left_out` is their
  * number.
@@ -27,9 +27,9 @@
 enum log_level { LOG_ERROR, LOG_WARNING, LOG_NOTICE, LOG_INFO, LOG_DEBUG };
 enum log_format { LOG_FORMAT_TEXT, LOG_FORMAT_JSON };
 
-enum log_kind { LOG_KIND_END, LOG_KIND_U64, LOG_KIND_I64, LOG_KIND_STR };
+enum log_field_kind { LOG_KIND_END, LOG_KIND_U64, LOG_KIND_I64, LOG_KIND_STR };
 struct log_field {
-    enum log_kind kind;
+    enum log_field_kind kind;
     const char *key;
     uint64_t number;  /* U64, or I64 by cast */
     const char *text; /* borrowed; NULL is written as empty */
@@ -48,16 +48,16 @@ void log_init(enum log_level level, enum log_format format);
 /* If stderr is a file, starts a thread that writes it, so that a log call waits at most `wait_ms`
  * (log_file.h). Call it after log_init(), and before there is a second thread. A forked child must
  * not log afterwards. */
-void log_use_thread(uint32_t wait_ms);
+void log_start_writer_thread(uint32_t wait_ms);
 /* Waits up to 2 s for lines that the log's thread has not written yet. Call it before the process
  * ends. */
 void log_flush(void);
 [[noreturn]] void log_exit(int status); /* log_flush(), then _exit() */
 void log_set_level(enum log_level level);
-/* After log_divert(), `receiver` gets the message and the fields (up to LOG_END) of each line, and
- * nothing is written. Call it before there is a second thread. */
+/* After log_divert_to_callback(), `receiver` gets the message and the fields (up to LOG_END) of
+ * each line, and nothing is written. Call it before there is a second thread. */
 typedef void log_receiver(const char *message, va_list fields);
-void log_divert(log_receiver *receiver);
+void log_divert_to_callback(log_receiver *receiver);
 bool log_level_by_name(const char *name, enum log_level *out); /* "info", "WARN" */
 const char *log_level_name(enum log_level level);
 

@@ -15,39 +15,39 @@
 #define MEM_CACHE_BLOCKS 1024
 #endif
 
-/* The estimate for mem_unused(). One thread may overwrite the update of another, because an exact
- * count would cost a locked instruction for each block. */
+/* The estimate for mem_freed_bytes_estimate(). One thread may overwrite the update of another,
+ * because an exact count would cost a locked instruction for each block. */
 static _Atomic size_t unused;
 
-size_t mem_unused(void)
+size_t mem_freed_bytes_estimate(void)
 {
     return atomic_load_explicit(&unused, memory_order_relaxed);
 }
 
-static void set_unused(size_t bytes)
+static void set_freed_bytes_estimate(size_t bytes)
 {
     atomic_store_explicit(&unused, bytes, memory_order_relaxed);
 }
 
 void mem_record_freed(size_t bytes)
 {
-    set_unused(mem_unused() + bytes);
+    set_freed_bytes_estimate(mem_freed_bytes_estimate() + bytes);
 }
 
 static void record_allocated(size_t bytes)
 {
-    const size_t before = mem_unused();
+    const size_t before = mem_freed_bytes_estimate();
 
-    set_unused(before > bytes ? before - bytes : 0);
+    set_freed_bytes_estimate(before > bytes ? before - bytes : 0);
 }
 
-void mem_give_back(void)
+void mem_release_to_system(void)
 {
-    set_unused(0);
+    set_freed_bytes_estimate(0);
     (void)malloc_trim(0);
 }
 
-static void *mem_checked(void *p, size_t size)
+static void *exit_if_out_of_memory(void *p, size_t size)
 {
     if (!p) {
         char words[64];
@@ -61,18 +61,18 @@ static void *mem_checked(void *p, size_t size)
 
 void *mem_alloc(size_t size)
 {
-    return mem_checked(malloc(size ? size : 1), size);
+    return exit_if_out_of_memory(malloc(size ? size : 1), size);
 }
 
 void *mem_zalloc(size_t size)
 {
-    return mem_checked(calloc(1, size ? size : 1), size);
+    return exit_if_out_of_memory(calloc(1, size ? size : 1), size);
 }
 
 void *mem_realloc(void *p, size_t size)
 {
     mem_record_freed(mem_capacity(p));
-    return mem_checked(realloc(p, size ? size : 1), size);
+    return exit_if_out_of_memory(realloc(p, size ? size : 1), size);
 }
 
 void *mem_dup(const void *p, size_t size)
@@ -113,7 +113,7 @@ size_t mem_capacity(void *p)
 /* The cached blocks form a list: each begins with the address of the next one. */
 void *mem_cache_take(struct mem_cache *c, size_t size)
 {
-    void **block = c->first;
+    void **block = c->first_free_block;
 
     if (!block) {
         return mem_alloc(size);
@@ -122,20 +122,20 @@ void *mem_cache_take(struct mem_cache *c, size_t size)
     return block;
 }
 
-void mem_cache_give(struct mem_cache *c, void *block)
+void mem_cache_return_block(struct mem_cache *c, void *block)
 {
     if (c->count == MEM_CACHE_BLOCKS) {
         mem_free(block);
         return;
     }
-    *(void **)block = c->first;
+    *(void **)block = c->first_free_block;
     *c = (struct mem_cache){block, c->count + 1};
 }
 
 void mem_cache_done(struct mem_cache *c)
 {
-    while (c->first) {
-        mem_free(mem_cache_take(c, sizeof c->first));
+    while (c->first_free_block) {
+        mem_free(mem_cache_take(c, sizeof c->first_free_block));
     }
 }
 

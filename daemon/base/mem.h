@@ -22,22 +22,22 @@ void *mem_grow(void *items, uint32_t count, uint32_t *capacity, size_t item_size
 void mem_free(void *p);       /* NULL is allowed */
 size_t mem_capacity(void *p); /* at least the size that was asked for; 0 for NULL */
 
-/* Returns an estimate of the bytes that were freed since mem_give_back(), and not allocated
+/* Returns an estimate of the bytes that were freed since mem_release_to_system(), and not allocated
  * again. */
-size_t mem_unused(void);
+size_t mem_freed_bytes_estimate(void);
 void mem_record_freed(size_t bytes); /* counts what a library has freed */
 /* Gives the free pages within glibc's heaps to the system. Meanwhile, other threads may have to
  * wait in an allocation. With another libc, it only resets the count. */
-void mem_give_back(void);
+void mem_release_to_system(void);
 
 /* Keeps up to 1,024 freed blocks of one size, for code that needs one for each request. One
  * thread. */
 struct mem_cache { /* all zeros: empty */
-    void *first;
+    void *first_free_block;
     uint32_t count;
 };
 void *mem_cache_take(struct mem_cache *c, size_t size); /* uninitialised */
-void mem_cache_give(struct mem_cache *c, void *block);
+void mem_cache_return_block(struct mem_cache *c, void *block);
 void mem_cache_done(struct mem_cache *c);
 
 /* Immutable bytes with a reference count. */

@@ -25,7 +25,7 @@ uint64_t mono_wall_ms(void)
     return clock_us(CLOCK_REALTIME) / 1000U;
 }
 
-struct timespec mono_wait_until(uint32_t ms)
+struct timespec mono_timespec_after(uint32_t ms)
 {
     struct timespec t;
 
@@ -36,7 +36,7 @@ struct timespec mono_wait_until(uint32_t ms)
     return t;
 }
 
-uint64_t mono_thread_us(void)
+uint64_t mono_thread_cpu_us(void)
 {
     return clock_us(CLOCK_THREAD_CPUTIME_ID);
 }

@@ -20,7 +20,7 @@ static bool begins_with(const char *at, const char *end, const char *word)
 
 /* These return the first position whose character is, or is not, one of `characters`, or `end` if
  * there is none. A zero byte counts as one of the characters. */
-static const char *find_any(const char *at, const char *end, const char *characters)
+static const char *find_first_of(const char *at, const char *end, const char *characters)
 {
     while (at < end && !strchr(characters, *at)) {
         at++;
@@ -28,7 +28,7 @@ static const char *find_any(const char *at, const char *end, const char *charact
     return at;
 }
 
-static const char *find_other(const char *at, const char *end, const char *characters)
+static const char *find_first_not_of(const char *at, const char *end, const char *characters)
 {
     while (at < end && strchr(characters, *at)) {
         at++;
@@ -38,34 +38,35 @@ static const char *find_other(const char *at, const char *end, const char *chara
 
 /* Returns true if the span only resembles the password in user:password@host. Examples are
  * mailto:a@b, the digest of an image, and HOST:PORT@ZONE. */
-static bool is_lookalike(const char *user, struct password_span s, const char *end)
+static bool only_resembles_password(const char *user, struct password_span s, const char *end)
 {
     static const char *const schemes[] = {"mailto:", "sip:", "sips:", "xmpp:"};
 
     for (size_t i = 0; i < sizeof schemes / sizeof schemes[0]; i++) {
         if (begins_with(user, s.start, schemes[i])) {
-            return find_any(s.start, s.end, ":") == s.end;
+            return find_first_of(s.start, s.end, ":") == s.end;
         }
     }
     return begins_with(s.end, end, "@sha256:") || s.end[-1] == ':' ||
-           (find_other(s.start, s.end, DIGITS) == s.end && find_any(user, s.start, ".") < s.start);
+           (find_first_not_of(s.start, s.end, DIGITS) == s.end &&
+            find_first_of(user, s.start, ".") < s.start);
 }
 
 /* Returns the span of the password in one URL, or in one word without a scheme, or an empty span.
  * The password ends at the last @, because people do not always escape an @ or a slash in it. */
 static struct password_span find_in_address(const char *user, const char *end, bool is_url)
 {
-    const char *colon = find_any(user, end, ":/?#[");
+    const char *colon = find_first_of(user, end, ":/?#[");
     const struct password_span s = {colon + (colon < end),
                                     memrchr(user, '@', (size_t)(end - user))};
 
     if (!s.end || s.end <= s.start || *colon != ':') {
         return (struct password_span){0};
     }
-    const char *after_port = find_other(s.start, s.end, DIGITS);
+    const char *after_port = find_first_not_of(s.start, s.end, DIGITS);
     const bool is_port = after_port > s.start && strchr("/?#,", *after_port);
 
-    if (is_port || (!is_url && is_lookalike(user, s, end))) {
+    if (is_port || (!is_url && only_resembles_password(user, s, end))) {
         return (struct password_span){0};
     }
     return s;
@@ -83,7 +84,7 @@ static struct password_span find_in_word(const char *at, const char *end)
         s = find_in_address(at, stop, is_url);
         for (; at < stop && (!s.start || at < s.start); at++) {
             if (begins_with(at, stop, key) && at + strlen(key) < stop) {
-                return (struct password_span){at + strlen(key), find_any(at, stop, "&")};
+                return (struct password_span){at + strlen(key), find_first_of(at, stop, "&")};
             }
         }
         at = scheme_end ? scheme_end + strlen("://") : end;
@@ -91,13 +92,13 @@ static struct password_span find_in_word(const char *at, const char *end)
     return s;
 }
 
-static struct password_span find(const char *at, size_t size)
+static struct password_span find_first_password(const char *at, size_t size)
 {
     const char *end = at + min_u64(size, SEARCHED_MAX);
     struct password_span s = {0};
 
     while (at < end && !s.start) {
-        const char *word_end = find_any(at, end, " \t\r\n\"");
+        const char *word_end = find_first_of(at, end, " \t\r\n\"");
 
         s = find_in_word(at, word_end);
         at = word_end + (word_end < end);
@@ -107,7 +108,7 @@ static struct password_span find(const char *at, size_t size)
 
 size_t password_offset(const void *text, size_t size)
 {
-    const char *start = size ? find(text, size).start : NULL;
+    const char *start = size ? find_first_password(text, size).start : NULL;
 
     return start ? (size_t)(start - (const char *)text) : size;
 }
@@ -117,11 +118,11 @@ bool password_is_in(const char *text)
     return password_offset(text, strlen(text)) < strlen(text);
 }
 
-void password_put_hidden(struct buf *out, struct cursor text)
+void password_put_redacted(struct buf *out, struct cursor text)
 {
     while (text.left) {
         const char *at = (const char *)text.data;
-        const struct password_span s = find(at, text.left);
+        const struct password_span s = find_first_password(at, text.left);
 
         buf_put(out, at, s.start ? (size_t)(s.start - at) : text.left);
         buf_put_str(out, s.start ? "***" : "");

@@ -16,6 +16,6 @@ size_t password_offset(const void *text, size_t size);
 bool password_is_in(const char *text);
 
 /* Appends the text with *** in place of each password. */
-void password_put_hidden(struct buf *out, struct cursor text);
+void password_put_redacted(struct buf *out, struct cursor text);
 
 #endif

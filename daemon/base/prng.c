@@ -20,13 +20,13 @@ static uint64_t rotate_left(uint64_t x, int k)
 void prng_seed(struct prng *p, uint64_t seed)
 {
     for (int i = 0; i < 4; i++) {
-        p->s[i] = splitmix64(&seed);
+        p->state[i] = splitmix64(&seed);
     }
 }
 
 uint64_t prng_next(struct prng *p)
 {
-    uint64_t *s = p->s;
+    uint64_t *s = p->state;
     uint64_t result = rotate_left(s[1] * 5, 7) * 9;
     uint64_t t = s[1] << 17;
 

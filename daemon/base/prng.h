@@ -6,7 +6,7 @@
 #include <stdint.h>
 
 struct prng {
-    uint64_t s[4];
+    uint64_t state[4];
 };
 
 void prng_seed(struct prng *p, uint64_t seed);

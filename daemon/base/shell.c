@@ -7,9 +7,9 @@
 #define PLAIN "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+./:@,%"
 
 /* Returns the size of the first character, or 0 if it needs an octal escape. */
-static size_t quotable_size(struct cursor name, bool is_portable)
+static size_t quotable_char_size(struct cursor name, bool is_portable)
 {
-    const size_t size = *name.data < 0x80 ? 1 : utf8_sequence(name.data, name.left);
+    const size_t size = *name.data < 0x80 ? 1 : utf8_sequence_length(name.data, name.left);
 
     return size && (is_portable || *name.data != '\'') &&
                    !utf8_is_control(utf8_decode(name.data, size))
@@ -28,7 +28,7 @@ static struct shell_word quote(struct cursor name, const char *before_dash, bool
     struct buf text = BUF_INIT;
 
     for (struct cursor rest = name; rest.left && !has_escapes;) {
-        const size_t size = quotable_size(rest, is_portable);
+        const size_t size = quotable_char_size(rest, is_portable);
 
         has_escapes = size == 0;
         is_plain &= size == 1 && strchr(PLAIN, *rest.data);
@@ -37,7 +37,7 @@ static struct shell_word quote(struct cursor name, const char *before_dash, bool
     buf_put_str(&text, name.left && *name.data == '-' ? before_dash : "");
     buf_put_str(&text, has_escapes ? "$'" : is_plain ? "" : "'");
     while (name.left) {
-        const size_t size = quotable_size(name, is_portable && !has_escapes);
+        const size_t size = quotable_char_size(name, is_portable && !has_escapes);
 
         if (size == 0 || (has_escapes && *name.data == '\\')) {
             buf_printf(&text, "\\%03o", cursor_u8(&name));
@@ -59,17 +59,17 @@ struct shell_word shell_quote(struct cursor name, const char *before_dash)
     return quote(name, before_dash, false);
 }
 
-struct shell_word shell_word(const char *name)
+struct shell_word shell_quote_word(const char *name)
 {
     return shell_quote(cursor_over(name, strlen(name)), "");
 }
 
-struct shell_word shell_operand(const char *name)
+struct shell_word shell_quote_operand(const char *name)
 {
     return shell_quote(cursor_over(name, strlen(name)), "-- ");
 }
 
-struct shell_word shell_path(const char *path)
+struct shell_word shell_quote_path(const char *path)
 {
     return quote(cursor_over(path, strlen(path)), "./", true);
 }

@@ -15,8 +15,8 @@ struct shell_word {
  * `before_dash` is put before it. */
 struct shell_word shell_quote(struct cursor name, const char *before_dash);
 
-struct shell_word shell_word(const char *name);    /* the value of an option */
-struct shell_word shell_operand(const char *name); /* the last argument: -x becomes -- -x */
-struct shell_word shell_path(const char *path);    /* -x becomes ./-x. It also suits /bin/sh */
+struct shell_word shell_quote_word(const char *name);    /* the value of an option */
+struct shell_word shell_quote_operand(const char *name); /* the last argument: -x becomes -- -x */
+struct shell_word shell_quote_path(const char *path); /* -x becomes ./-x. It also suits /bin/sh */
 
 #endif

@@ -16,7 +16,7 @@
 
 /* Connects to a Unix datagram socket, given as a path or as '@' and an abstract name. Returns the
  * descriptor, or -1. */
-static int connect_to(const char *name)
+static int connect_to_notify_socket(const char *name)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     size_t size = strlen(name);
@@ -39,14 +39,14 @@ static int connect_to(const char *name)
 
 /* Returns the value of an environment variable, or NULL. This is safe, because no other thread
  * changes the environment. */
-static const char *environment(const char *variable)
+static const char *get_env_variable(const char *variable)
 {
     return getenv(variable); /* NOLINT(concurrency-mt-unsafe) */
 }
 
-static uint64_t number_from(const char *variable, uint64_t high)
+static uint64_t env_variable_as_number(const char *variable, uint64_t high)
 {
-    const char *text = environment(variable);
+    const char *text = get_env_variable(variable);
     uint64_t value;
 
     return text && units_parse_number(text, 1, high, &value) == 0 ? value : 0;
@@ -54,22 +54,22 @@ static uint64_t number_from(const char *variable, uint64_t high)
 
 void systemd_init(struct systemd *s)
 {
-    const char *name = environment("NOTIFY_SOCKET");
-    uint64_t pid = number_from("WATCHDOG_PID", UINT32_MAX);
+    const char *name = get_env_variable("NOTIFY_SOCKET");
+    uint64_t pid = env_variable_as_number("WATCHDOG_PID", UINT32_MAX);
 
-    *s = (struct systemd){.fd = name ? connect_to(name) : -1};
+    *s = (struct systemd){.fd = name ? connect_to_notify_socket(name) : -1};
     if (s->fd >= 0 && (pid == 0 || pid == (uint64_t)getpid())) {
-        uint64_t half_ms = number_from("WATCHDOG_USEC", UINT64_MAX) / 2 / 1000;
-        s->watchdog_ms = (uint32_t)min_u64(half_ms, UINT32_MAX);
+        uint64_t half_ms = env_variable_as_number("WATCHDOG_USEC", UINT64_MAX) / 2 / 1000;
+        s->ping_interval_ms = (uint32_t)min_u64(half_ms, UINT32_MAX);
     }
 }
 
-uint32_t systemd_sockets(const char *name, int *fds, uint32_t max)
+uint32_t systemd_get_listen_sockets(const char *name, int *fds, uint32_t max)
 {
     enum { FIRST_FD = 3 };
-    const char *names = environment("LISTEN_FDNAMES");
-    bool is_ours = names && number_from("LISTEN_PID", UINT32_MAX) == (uint64_t)getpid();
-    int passed = is_ours ? (int)number_from("LISTEN_FDS", UINT16_MAX) : 0;
+    const char *names = get_env_variable("LISTEN_FDNAMES");
+    bool is_ours = names && env_variable_as_number("LISTEN_PID", UINT32_MAX) == (uint64_t)getpid();
+    int passed = is_ours ? (int)env_variable_as_number("LISTEN_FDS", UINT16_MAX) : 0;
     uint32_t count = 0;
 
     for (int i = 0; i < passed && count < max; i++) {
@@ -112,11 +112,11 @@ void systemd_ready(struct systemd *s)
 void systemd_stopping(struct systemd *s)
 {
     if (notify(s, "STOPPING=1") == 0) {
-        s->watchdog_ms = 0;
+        s->ping_interval_ms = 0;
     }
 }
 
-void systemd_status(struct systemd *s, const char *status)
+void systemd_send_status(struct systemd *s, const char *status)
 {
     char text[sizeof "STATUS=" + sizeof s->status_last];
 
@@ -134,7 +134,7 @@ void systemd_status(struct systemd *s, const char *status)
     }
 }
 
-void systemd_extend(struct systemd *s, uint32_t more_ms)
+void systemd_extend_timeout(struct systemd *s, uint32_t more_ms)
 {
     char text[64];
 
@@ -143,14 +143,14 @@ void systemd_extend(struct systemd *s, uint32_t more_ms)
     (void)notify(s, text);
 }
 
-mono_ms systemd_watchdog(struct systemd *s, mono_ms now)
+mono_ms systemd_ping_watchdog(struct systemd *s, mono_ms now)
 {
-    if (s->fd < 0 || s->watchdog_ms == 0) {
+    if (s->fd < 0 || s->ping_interval_ms == 0) {
         return UINT64_MAX;
     }
-    if (now >= s->watchdog_next) {
+    if (now >= s->next_ping_at) {
         bool lost = notify(s, "WATCHDOG=1") != 0;
-        s->watchdog_next = now + (lost ? s->watchdog_ms / 8 + 1 : s->watchdog_ms);
+        s->next_ping_at = now + (lost ? s->ping_interval_ms / 8 + 1 : s->ping_interval_ms);
     }
-    return s->watchdog_next;
+    return s->next_ping_at;
 }

@@ -22,7 +22,7 @@ static bool is_utf16(const char *text, size_t size)
                          !text[0] != !text[1]);
 }
 
-static const char *find_error(const struct text_line *line)
+static const char *find_encoding_error(const struct text_line *line)
 {
     if (memchr(line->text, 0, line->size)) {
         return "found a NUL byte, so this is not plain text; save it as UTF-8";
@@ -41,68 +41,69 @@ static const char *find_error(const struct text_line *line)
 /* Returns the offset of the next LF, or the size of the buffer if there is none. */
 static size_t find_line_end(struct text_reader *r)
 {
-    const struct buf *in = r->in;
-    const uint8_t *lf =
-        r->scanned < in->size ? memchr(in->data + r->scanned, '\n', in->size - r->scanned) : NULL;
+    const struct buf *in = r->input;
+    const uint8_t *lf = r->scanned_offset < in->size ? memchr(in->data + r->scanned_offset, '\n',
+                                                              in->size - r->scanned_offset)
+                                                     : NULL;
 
-    r->scanned = lf ? (size_t)(lf - in->data) : in->size;
-    return r->scanned;
+    r->scanned_offset = lf ? (size_t)(lf - in->data) : in->size;
+    return r->scanned_offset;
 }
 
 /* Moves the reader past the line that ends at the offset `end`. */
-static void pass_line(struct text_reader *r, size_t end)
+static void advance_past_line(struct text_reader *r, size_t end)
 {
-    r->is_skipping = end == r->in->size;
-    r->at = r->scanned = end + !r->is_skipping;
+    r->is_skipping_long_line = end == r->input->size;
+    r->next_line_offset = r->scanned_offset = end + !r->is_skipping_long_line;
 }
 
-struct text_reader text_reader_of(const struct buf *file)
+struct text_reader text_reader_for_file(const struct buf *file)
 {
-    return (struct text_reader){.in = file, .line_max = SIZE_MAX, .has_ended = true};
+    return (struct text_reader){.input = file, .line_max = SIZE_MAX, .has_input_ended = true};
 }
 
 bool text_next_line(struct text_reader *r, struct text_line *out)
 {
-    if (r->is_skipping) {
-        pass_line(r, find_line_end(r));
+    if (r->is_skipping_long_line) {
+        advance_past_line(r, find_line_end(r));
     }
-    const size_t end = find_line_end(r), size = end - r->at;
+    const size_t end = find_line_end(r), size = end - r->next_line_offset;
     const bool is_too_long = size > r->line_max;
 
-    if (end == r->in->size && !is_too_long && !(r->has_ended && size)) {
+    if (end == r->input->size && !is_too_long && !(r->has_input_ended && size)) {
         return false;
     }
-    const char *text = (const char *)r->in->data + r->at;
-    const size_t bom = r->number == 0 ? text_bom_size(text, size) : 0;
+    const char *text = (const char *)r->input->data + r->next_line_offset;
+    const size_t bom = r->line_number == 0 ? text_bom_size(text, size) : 0;
 
     *out = (struct text_line){.text = text + bom, .size = size - bom, .is_too_long = is_too_long};
     out->size -= out->size && out->text[out->size - 1] == '\r';
-    if (r->number++ == 0 && is_utf16(text, r->in->size)) {
+    if (r->line_number++ == 0 && is_utf16(text, r->input->size)) {
         out->error = "the text is UTF-16; save it as UTF-8";
-        r->has_ended = true;
-        pass_line(r, r->in->size);
+        r->has_input_ended = true;
+        advance_past_line(r, r->input->size);
     } else {
-        out->error = find_error(out);
-        pass_line(r, end);
+        out->error = find_encoding_error(out);
+        advance_past_line(r, end);
     }
     return true;
 }
 
 void text_drop_read_lines(struct text_reader *r, struct buf *in)
 {
-    buf_drop(in, r->at);
-    r->scanned -= r->at;
-    r->at = 0;
+    buf_drop_front(in, r->next_line_offset);
+    r->scanned_offset -= r->next_line_offset;
+    r->next_line_offset = 0;
 }
 
-const char *text_check(const struct buf *file, uint64_t *number)
+const char *text_check_encoding(const struct buf *file, uint64_t *number)
 {
-    struct text_reader r = text_reader_of(file);
+    struct text_reader r = text_reader_for_file(file);
     struct text_line line = {0};
 
     while (!line.error && text_next_line(&r, &line)) {
     }
-    *number = r.number;
+    *number = r.line_number;
     return line.error;
 }
 

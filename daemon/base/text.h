@@ -16,14 +16,14 @@
 
 struct text_reader {
     /* Set by the caller. The other fields begin as zeros. */
-    const struct buf *in;
-    size_t line_max; /* in bytes */
-    bool has_ended;  /* nothing more will be appended to `in` */
+    const struct buf *input;
+    size_t line_max;      /* in bytes */
+    bool has_input_ended; /* nothing more will be appended to `in` */
 
-    uint64_t number;  /* of the last line that was returned, from 1 */
-    size_t at;        /* where the next line begins in `in` */
-    size_t scanned;   /* there is no LF between `at` and this offset */
-    bool is_skipping; /* the rest of a line that is too long has not arrived yet */
+    uint64_t line_number;       /* of the last line that was returned, from 1 */
+    size_t next_line_offset;    /* where the next line begins in `in` */
+    size_t scanned_offset;      /* there is no LF between `next_line_offset` and this offset */
+    bool is_skipping_long_line; /* the rest of a line that is too long has not arrived yet */
 };
 
 struct text_line {
@@ -34,7 +34,7 @@ struct text_line {
 };
 
 /* Returns a reader for a buffer that holds a whole file. Its lines may have any length. */
-struct text_reader text_reader_of(const struct buf *file);
+struct text_reader text_reader_for_file(const struct buf *file);
 
 /* Returns the next line, or false if the input has ended or the line is not complete yet. A line
  * that is too long is returned at once, because its end may never come. A file in UTF-16 has only
@@ -46,7 +46,7 @@ bool text_next_line(struct text_reader *r, struct text_line *out);
 void text_drop_read_lines(struct text_reader *r, struct buf *in);
 
 /* Checks all lines of a whole file. Returns NULL, or the first error and the number of its line. */
-const char *text_check(const struct buf *file, uint64_t *number);
+const char *text_check_encoding(const struct buf *file, uint64_t *number);
 
 /* Returns the size of the BOM at the beginning of the text, or 0. */
 size_t text_bom_size(const char *text, size_t size);

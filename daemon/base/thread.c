@@ -33,13 +33,14 @@ struct timed_call {
     void (*work)(void *job);
     void *job;
     pthread_mutex_t mutex;
-    pthread_cond_t ended;
-    bool is_left; /* the thread or its caller has left. The second to leave frees the call */
+    pthread_cond_t ended_cond;
+    bool
+        has_one_side_left; /* the thread or its caller has left. The second to leave frees the call */
 };
 
 static void timed_call_free(struct timed_call *call)
 {
-    (void)pthread_cond_destroy(&call->ended);
+    (void)pthread_cond_destroy(&call->ended_cond);
     (void)pthread_mutex_destroy(&call->mutex);
     mem_free(call->job);
     mem_free(call);
@@ -49,10 +50,10 @@ static void timed_call_free(struct timed_call *call)
  * has already left, so that the caller has to free it. */
 static bool timed_call_leave(struct timed_call *call)
 {
-    const bool is_last = call->is_left;
+    const bool is_last = call->has_one_side_left;
 
-    call->is_left = true;
-    rd_assert(pthread_cond_signal(&call->ended) == 0);
+    call->has_one_side_left = true;
+    rd_assert(pthread_cond_signal(&call->ended_cond) == 0);
     rd_assert(pthread_mutex_unlock(&call->mutex) == 0);
     return is_last;
 }
@@ -69,25 +70,25 @@ static void *timed_call_run(void *arg)
     return NULL;
 }
 
-bool thread_call_within(uint32_t wait_ms, const char *name, void (*work)(void *job), void *job,
-                        size_t job_size)
+bool thread_call_with_timeout(uint32_t wait_ms, const char *name, void (*work)(void *job),
+                              void *job, size_t job_size)
 {
-    const struct timespec until = mono_wait_until(wait_ms);
+    const struct timespec until = mono_timespec_after(wait_ms);
     struct timed_call *call = mem_alloc(sizeof *call);
     pthread_t thread;
     int error = 0;
 
     *call = (struct timed_call){.work = work, .job = mem_dup(job, job_size)};
     rd_assert(pthread_mutex_init(&call->mutex, NULL) == 0);
-    rd_assert(pthread_cond_init(&call->ended, NULL) == 0);
+    rd_assert(pthread_cond_init(&call->ended_cond, NULL) == 0);
     if (thread_start(&thread, name, timed_call_run, call)) {
         timed_call_free(call);
         return false;
     }
     (void)pthread_detach(thread);
     rd_assert(pthread_mutex_lock(&call->mutex) == 0);
-    while (!call->is_left && error == 0) {
-        error = pthread_cond_clockwait(&call->ended, &call->mutex, CLOCK_MONOTONIC, &until);
+    while (!call->has_one_side_left && error == 0) {
+        error = pthread_cond_clockwait(&call->ended_cond, &call->mutex, CLOCK_MONOTONIC, &until);
     }
     if (!timed_call_leave(call)) {
         return false;

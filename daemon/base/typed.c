@@ -17,9 +17,9 @@ struct quotes {
     const char *open, *close;
 };
 
-/* The scanner recognizes curly quotes and no-break spaces so that typed_check() can refuse them
- * exactly where they act as syntax. typed_same() needs them too, because a member of 0.9.0 may send
- * them around the cluster's name. */
+/* The scanner recognizes curly quotes and no-break spaces so that typed_check_lookalikes() can
+ * refuse them exactly where they act as syntax. typed_values_equal() needs them too, because a
+ * member of 0.9.0 may send them around the cluster's name. */
 static const struct quotes quotes_table[] = {
     {"\"", "\""},
     {"'", "'"},
@@ -45,7 +45,7 @@ const char *typed_skip_blanks(const char *text)
     return text;
 }
 
-static const struct quotes *quotes_at(const char *text)
+static const struct quotes *quote_pair_opening_at(const char *text)
 {
     for (const struct quotes *q = quotes_table; q->open; q++) {
         if (strncmp(text, q->open, strlen(q->open)) == 0) {
@@ -57,7 +57,7 @@ static const struct quotes *quotes_at(const char *text)
 
 /* Returns the first closing quote that is not inside a word (as the apostrophe of it's is), or NULL
  * if there is none. */
-static const char *find_close(const char *text, const struct quotes *q, bool escapes)
+static const char *find_closing_quote(const char *text, const struct quotes *q, bool escapes)
 {
     const size_t size = strlen(q->close);
 
@@ -89,8 +89,8 @@ static bool begins_comment(const char *sign, unsigned how)
 static size_t quoted_size(const char *text, const char *at)
 {
     bool in_word = at > text && isalnum((unsigned char)at[-1]);
-    const struct quotes *q = in_word ? NULL : quotes_at(at);
-    const char *close = q ? find_close(at + strlen(q->open), q, true) : NULL;
+    const struct quotes *q = in_word ? NULL : quote_pair_opening_at(at);
+    const char *close = q ? find_closing_quote(at + strlen(q->open), q, true) : NULL;
 
     return close ? (size_t)(close - at) + strlen(q->close) : 1;
 }
@@ -119,11 +119,12 @@ static size_t enclosed_size(const char *text, const char *at)
 struct typed_value {
     const char *value; /* points into the text */
     size_t size;
-    const char *unclear; /* the first '#' or ';' that was read as part of the value, or NULL */
+    const char *
+        ambiguous_comment_sign; /* the first '#' or ';' that was read as part of the value, or NULL */
 };
 
 /* Reads an unquoted value up to the first comment, without the blanks before that comment. */
-static struct typed_value read_bare(const char *text, unsigned how)
+static struct typed_value read_unquoted_value(const char *text, unsigned how)
 {
     struct typed_value r = {.value = text};
     bool after_blank = true;
@@ -134,7 +135,7 @@ static struct typed_value read_bare(const char *text, unsigned how)
             if (begins_comment(at, how)) {
                 break;
             }
-            r.unclear = r.unclear ? r.unclear : at;
+            r.ambiguous_comment_sign = r.ambiguous_comment_sign ? r.ambiguous_comment_sign : at;
         }
         if (blank) {
             at += blank;
@@ -148,7 +149,7 @@ static struct typed_value read_bare(const char *text, unsigned how)
 }
 
 /* Returns true if the text after a closing quote is empty or a comment. */
-static bool is_end(const char *rest, unsigned how)
+static bool is_empty_or_comment(const char *rest, unsigned how)
 {
     const char *text = typed_skip_blanks(rest);
 
@@ -157,47 +158,47 @@ static bool is_end(const char *rest, unsigned how)
 
 /* Finds the value in typed text, quoted or not. A blank at the beginning of `text` becomes part of
  * the value. */
-static struct typed_value read_text(const char *text, unsigned how)
+static struct typed_value locate_value(const char *text, unsigned how)
 {
-    const struct quotes *q = quotes_at(text);
+    const struct quotes *q = quote_pair_opening_at(text);
     const char *content = q ? text + strlen(q->open) : text;
-    const char *close = q ? find_close(content, q, false) : NULL;
+    const char *close = q ? find_closing_quote(content, q, false) : NULL;
 
-    if (close && is_end(close + strlen(q->close), how)) {
+    if (close && is_empty_or_comment(close + strlen(q->close), how)) {
         return (struct typed_value){.value = content, .size = (size_t)(close - content)};
     }
-    return read_bare(text, how);
+    return read_unquoted_value(text, how);
 }
 
 /* ---- Look-alikes ---- */
 
 /* Returns true if the value of `text` would change if the characters that begin with `first_byte`
  * were ordinary ones, which shows that they act as syntax. */
-static bool depends_on(const char *text, unsigned how, char first_byte)
+static bool is_char_used_as_syntax(const char *text, unsigned how, char first_byte)
 {
     char *masked = mem_strdup(text);
 
     for (char *at = masked; (at = strchr(at, first_byte));) {
         *at = '?';
     }
-    const struct typed_value with = read_text(typed_skip_blanks(text), how);
-    const struct typed_value without = read_text(typed_skip_blanks(masked), how);
+    const struct typed_value with = locate_value(typed_skip_blanks(text), how);
+    const struct typed_value without = locate_value(typed_skip_blanks(masked), how);
     const bool differs = with.value - text != without.value - masked || with.size != without.size;
     mem_free(masked);
     return differs;
 }
 
-const char *typed_check(const char *text, unsigned how)
+const char *typed_check_lookalikes(const char *text, unsigned how)
 {
     static const char *const kinds[] = {NO_BREAK_SPACE, LEFT_CURLY_QUOTE};
 
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
-        if (depends_on(text, how, kinds[i][0])) {
+        if (is_char_used_as_syntax(text, how, kinds[i][0])) {
             return text_lookalike_at(kinds[i])->error;
         }
     }
     text = typed_skip_blanks(text);
-    const struct typed_value r = read_text(text, how);
+    const struct typed_value r = locate_value(text, how);
     const bool is_bare_word = !(how & TYPED_TEXT) && r.value == text;
     return is_bare_word ? text_find_invisible(r.value, r.size) : NULL;
 }
@@ -205,14 +206,14 @@ const char *typed_check(const char *text, unsigned how)
 /* ---- Warnings ---- */
 
 /* Returns the straight quotes that can enclose the value, or NULL if both kinds would end early. */
-static const struct quotes *quotes_for(const char *value)
+static const struct quotes *choose_quotes_for_value(const char *value)
 {
     const struct quotes *doubles = &quotes_table[0], *singles = &quotes_table[1];
 
-    if (strchr(value, '"') && !find_close(value, singles, false)) {
+    if (strchr(value, '"') && !find_closing_quote(value, singles, false)) {
         return singles;
     }
-    return find_close(value, doubles, false) ? NULL : doubles;
+    return find_closing_quote(value, doubles, false) ? NULL : doubles;
 }
 
 static void put_quoted(const char *value, size_t size, struct buf *out)
@@ -220,7 +221,7 @@ static void put_quoted(const char *value, size_t size, struct buf *out)
     struct buf copy = BUF_INIT;
 
     buf_put(&copy, value, size);
-    const struct quotes *q = quotes_for(buf_str(&copy));
+    const struct quotes *q = choose_quotes_for_value(buf_str(&copy));
     buf_printf(out, "%s%s%s", q ? q->open : "\"", buf_str(&copy), q ? q->close : "\"");
     buf_done(&copy);
 }
@@ -228,9 +229,9 @@ static void put_quoted(const char *value, size_t size, struct buf *out)
 static void warn_of_ambiguity(const char *text, unsigned how, const struct typed_value *r,
                               struct buf *warning)
 {
-    const bool has_quote = r->value == text && quotes_at(text);
+    const bool has_quote = r->value == text && quote_pair_opening_at(text);
 
-    if (!r->unclear && !has_quote) {
+    if (!r->ambiguous_comment_sign && !has_quote) {
         return;
     }
     if (how & TYPED_SECRET) {
@@ -241,8 +242,9 @@ static void warn_of_ambiguity(const char *text, unsigned how, const struct typed
         put_quoted(r->value, r->size, warning);
         buf_put_str(warning, "; put these quotes around it");
     }
-    if (r->unclear) {
-        buf_printf(warning, ", or a blank after the %c if it begins a comment", *r->unclear);
+    if (r->ambiguous_comment_sign) {
+        buf_printf(warning, ", or a blank after the %c if it begins a comment",
+                   *r->ambiguous_comment_sign);
     }
 }
 
@@ -289,7 +291,7 @@ static bool is_empty_directory(const char *path)
 
 /* Returns true if the whole text, including quotes or a comment, names an existing file or a
  * directory that is not empty. Removes the blanks at the end of `text`. */
-static bool is_in_use(char *text, const struct typed_value *r)
+static bool is_literal_path_in_use(char *text, const struct typed_value *r)
 {
     size_t size = strlen(text);
 
@@ -300,7 +302,7 @@ static bool is_in_use(char *text, const struct typed_value *r)
     return size != r->size && access(text, F_OK) == 0 && !is_empty_directory(text);
 }
 
-static void warn_of_path(const char *text, const struct typed_value *r, struct buf *warning)
+static void warn_of_literal_path(const char *text, const struct typed_value *r, struct buf *warning)
 {
     buf_printf(warning,
                "\"%.300s\" exists and is used, quotes and comment included; "
@@ -310,17 +312,17 @@ static void warn_of_path(const char *text, const struct typed_value *r, struct b
 
 /* ---- Reading and writing ---- */
 
-char *typed_read(char *text, unsigned how, struct buf *warning)
+char *typed_extract_value(char *text, unsigned how, struct buf *warning)
 {
     if (how & TYPED_PATH && how & TYPED_ARGUMENT && access(text, F_OK) == 0) {
         return text; /* the shell passed these blanks on purpose */
     }
     text += typed_skip_blanks(text) - text;
-    const struct typed_value r = read_text(text, how);
+    const struct typed_value r = locate_value(text, how);
 
-    if (how & TYPED_PATH && is_in_use(text, &r)) {
+    if (how & TYPED_PATH && is_literal_path_in_use(text, &r)) {
         if (warning) {
-            warn_of_path(text, &r, warning);
+            warn_of_literal_path(text, &r, warning);
         }
         return text;
     }
@@ -332,29 +334,30 @@ char *typed_read(char *text, unsigned how, struct buf *warning)
     return value;
 }
 
-void typed_write(const char *value, struct buf *out)
+void typed_put_quoted_if_needed(const char *value, struct buf *out)
 {
-    const struct typed_value r = read_text(value, TYPED_TEXT);
+    const struct typed_value r = locate_value(value, TYPED_TEXT);
     const bool reads_as_itself =
         !typed_blank_size(value) && r.value == value && r.size == strlen(value);
-    const bool has_lookalike = typed_check(value, TYPED_TEXT) || text_find_invisible(value, r.size);
+    const bool has_lookalike =
+        typed_check_lookalikes(value, TYPED_TEXT) || text_find_invisible(value, r.size);
 
-    if (reads_as_itself && !(has_lookalike && quotes_for(value))) {
+    if (reads_as_itself && !(has_lookalike && choose_quotes_for_value(value))) {
         buf_put_str(out, value);
     } else {
         put_quoted(value, strlen(value), out);
     }
 }
 
-bool typed_same(const char *a, const char *b)
+bool typed_values_equal(const char *a, const char *b)
 {
-    const struct typed_value ra = read_text(a, TYPED_TEXT);
-    const struct typed_value rb = read_text(b, TYPED_TEXT);
+    const struct typed_value ra = locate_value(a, TYPED_TEXT);
+    const struct typed_value rb = locate_value(b, TYPED_TEXT);
 
     return ra.size == rb.size && memcmp(ra.value, rb.value, ra.size) == 0;
 }
 
-int typed_shown_size(const char *argument)
+int typed_size_before_secret(const char *argument)
 {
     static const char *const secrets[] = {"*:*@*",      "*://*[?]*", "*pass*=*",  "*pwd*=*",
                                           "*secret*=*", "*token*=*", "*user*=*:*"};
@@ -373,9 +376,9 @@ int typed_shown_size(const char *argument)
 
 /* Cuts each occurrence of `secret` in the message to the part that may be shown, even one that the
  * message's end has truncated. The message never grows. */
-static void hide(char *message, const char *secret)
+static void redact_secret(char *message, const char *secret)
 {
-    const size_t shown = (size_t)typed_shown_size(secret), size = strlen(secret);
+    const size_t shown = (size_t)typed_size_before_secret(secret), size = strlen(secret);
 
     for (char *at = message; shown < size && *at; at++) {
         const size_t found = strnlen(at, size);
@@ -393,6 +396,6 @@ void typed_hide_secret(char *message, const char *argument)
 {
     const char *equals = strchr(argument, '=');
 
-    hide(message, argument);
-    hide(message, equals ? equals + 1 : "");
+    redact_secret(message, argument);
+    redact_secret(message, equals ? equals + 1 : "");
 }

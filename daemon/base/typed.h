@@ -7,7 +7,7 @@
  * - if it is a '#' and a word follows directly: "node #1". In raftctl's options, so does a ';'.
  *
  * If the user may have meant something else, the caller gets a warning to report. The only error is
- * a look-alike (text.h) in place of a blank or a quote, which typed_check() finds.
+ * a look-alike (text.h) in place of a blank or a quote, which typed_check_lookalikes() finds.
  *
  * Threads: any. Ownership: the value points into the text. */
 #ifndef RAFTD_BASE_TYPED_H
@@ -31,30 +31,30 @@ enum {
 
 /* Returns the cause and the remedy if the text has a curly quote or a no-break space where a quote
  * or a blank would be syntax. Otherwise returns NULL. Between straight quotes, both are data. */
-const char *typed_check(const char *text, unsigned how);
+const char *typed_check_lookalikes(const char *text, unsigned how);
 
 /* Extracts the value from typed text, without its blanks, quotes and comment. Modifies `text` and
  * returns a pointer into it. If the user may have meant something else, a warning is appended to
  * `warning`, which may be NULL. */
-char *typed_read(char *text, unsigned how, struct buf *warning);
+char *typed_extract_value(char *text, unsigned how, struct buf *warning);
 
 /* Appends a warning if the value has a placeholder that a shell or a template should have filled
  * in. The warning does not repeat the value. */
 void typed_warn_of_placeholder(const char *value, struct buf *warning);
 
-/* Appends the value so that typed_read() returns it, with quotes if needed. */
-void typed_write(const char *value, struct buf *out);
+/* Appends the value so that typed_extract_value() returns it, with quotes if needed. */
+void typed_put_quoted_if_needed(const char *value, struct buf *out);
 
 /* Returns how many bytes of an argument a message may repeat: all of it, or only its beginning if
  * it seems to have a password, as amqp://user:password@host and --token=x do. */
-int typed_shown_size(const char *argument);
+int typed_size_before_secret(const char *argument);
 /* Removes a secret from `message` in place. Each occurrence of `argument`, or of its value after
- * the =, is cut to typed_shown_size() and ends with "...". */
+ * the =, is cut to typed_size_before_secret() and ends with "...". */
 void typed_hide_secret(char *message, const char *argument);
 
 /* Returns true if both texts have the same value once quotes and comments are removed. Never
  * allocates. */
-bool typed_same(const char *a, const char *b);
+bool typed_values_equal(const char *a, const char *b);
 
 /* Returns the size in bytes of the blank at the beginning of `text`, or 0 if there is none. */
 size_t typed_blank_size(const char *text);

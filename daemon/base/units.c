@@ -88,8 +88,8 @@ static int parse_decimal(const char **text, uint64_t *whole, uint64_t *part, uin
 }
 
 /* Adds a part such as "1.5 h" to *sum, and moves *text behind it. Returns the unit, or NULL. */
-static const struct unit_factor *add_part(const char **text, const struct unit_factor *units,
-                                          uint64_t *sum)
+static const struct unit_factor *
+parse_and_add_quantity(const char **text, const struct unit_factor *units, uint64_t *sum)
 {
     uint64_t whole, part, scale, value;
 
@@ -119,7 +119,7 @@ static int parse_with_unit(const char *text, const struct unit_factor *units, ui
     uint64_t sum = 0;
 
     do {
-        const struct unit_factor *u = add_part(&text, units, &sum);
+        const struct unit_factor *u = parse_and_add_quantity(&text, units, &sum);
         if (!u || (before && u >= before)) {
             return -RD_EINVALID;
         }
@@ -180,7 +180,7 @@ int units_parse_number(const char *text, uint64_t low, uint64_t high, uint64_t *
     return 0;
 }
 
-static bool is_host(const char *host, size_t size, bool bracketed)
+static bool is_valid_host(const char *host, size_t size, bool bracketed)
 {
     bool scope = false; /* after the '%' of [fe80::1%eth0] */
 
@@ -215,7 +215,7 @@ int units_parse_host_port(const char *text, struct host_port *out)
         host++;
         size -= 2;
     }
-    if (!is_host(host, size, bracketed)) {
+    if (!is_valid_host(host, size, bracketed)) {
         return -RD_EINVALID;
     }
     memcpy(out->host, host, size);
@@ -234,8 +234,8 @@ bool units_is_wildcard(const struct host_port *address)
 }
 
 /* Formats a value with the largest unit that divides it. */
-static void text_with_unit(uint64_t value, const struct unit_factor *units, char *text,
-                           size_t text_size)
+static void format_with_unit(uint64_t value, const struct unit_factor *units, char *text,
+                             size_t text_size)
 {
     const struct unit_factor *best = units;
 
@@ -250,12 +250,12 @@ static void text_with_unit(uint64_t value, const struct unit_factor *units, char
 
 void units_duration_text(uint64_t ms, char *text, size_t text_size)
 {
-    text_with_unit(ms, duration_units, text, text_size);
+    format_with_unit(ms, duration_units, text, text_size);
 }
 
 void units_size_text(uint64_t bytes, char *text, size_t text_size)
 {
-    text_with_unit(bytes, size_units, text, text_size);
+    format_with_unit(bytes, size_units, text, text_size);
 }
 
 bool units_same_address(const char *a, const char *b)
@@ -272,7 +272,7 @@ bool units_same_address(const char *a, const char *b)
     return strcasecmp(x.host, y.host) == 0;
 }
 
-bool units_is_spelling_of(const char *word, const char *address)
+bool units_names_address_or_host(const char *word, const char *address)
 {
     const bool is_bare_ipv6 = word[0] != '[' && strchr(word, ':') != strrchr(word, ':');
     const char *port = strrchr(address, ':');

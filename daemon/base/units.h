@@ -40,7 +40,7 @@ int units_parse_host_port(const char *text, struct host_port *out);
  * resolved. */
 bool units_same_address(const char *a, const char *b);
 /* Returns true if `word` names the HOST:PORT in `address`, or only its host. */
-bool units_is_spelling_of(const char *word, const char *address);
+bool units_names_address_or_host(const char *word, const char *address);
 /* Returns true if the text of HOST:PORT shows a loopback address. Names are not resolved. */
 bool units_is_loopback(const char *address);
 /* Returns true if the host is 0.0.0.0 or [::], which can be listened on but not dialled. */

@@ -14,7 +14,7 @@ static bool begins_comment(const char *word)
     return *word == '#' || *word == ';';
 }
 
-static bool is_word(const char *text, size_t size_max)
+static bool is_valid_word(const char *text, size_t size_max)
 {
     for (const char *p = text; *p; p++) {
         if ((uint8_t)*p <= ' ' || *p == 0x7f) {
@@ -45,11 +45,11 @@ const char *user_line_init(struct user *out, const char *name, const char *prefi
     if (lookalike) {
         return lookalike;
     }
-    if (!*name || !is_word(name, USER_NAME_MAX) || strchr(name, ':')) {
+    if (!*name || !is_valid_word(name, USER_NAME_MAX) || strchr(name, ':')) {
         return "the name is not valid; write 1 to 64 bytes without blanks and colons that do not "
                "begin with a quote, # or ;";
     }
-    if (!is_word(prefix, USER_PREFIX_MAX)) {
+    if (!is_valid_word(prefix, USER_PREFIX_MAX)) {
         return "the prefix is not valid; write at most 480 bytes without blanks that do not begin "
                "with a quote, # or ;";
     }
@@ -58,7 +58,7 @@ const char *user_line_init(struct user *out, const char *name, const char *prefi
     }
     memset(out, 0, sizeof *out);
     memcpy(out->name, name, strlen(name) + 1);
-    memcpy(out->prefix, prefix, strlen(prefix) + 1);
+    memcpy(out->key_prefix, prefix, strlen(prefix) + 1);
     return NULL;
 }
 
@@ -99,7 +99,7 @@ const char *user_line_read(char *line, struct user *out)
         return NULL;
     }
     const char *wrong = user_line_init(out, words[0], words[2]);
-    if (!read_hash(words[1], out->hash) || *words[3]) {
+    if (!read_hash(words[1], out->secret_hash) || *words[3]) {
         return "the line is not NAME sha256:HEX [PREFIX]; raftctl new-user prints such a line";
     }
     return wrong;
@@ -107,19 +107,19 @@ const char *user_line_read(char *line, struct user *out)
 
 void user_line_warn_of_prefix(const struct user *user, struct buf *warning)
 {
-    const size_t plain = strcspn(user->prefix, "*");
+    const size_t plain = strcspn(user->key_prefix, "*");
     struct buf why = BUF_INIT;
 
-    if (user->prefix[plain] && plain) {
+    if (user->key_prefix[plain] && plain) {
         buf_printf(&why, "is no pattern, so its * matches only a *; write %.*s", (int)plain,
-                   user->prefix);
-    } else if (user->prefix[plain]) {
+                   user->key_prefix);
+    } else if (user->key_prefix[plain]) {
         buf_put_str(&why, "is no pattern, so its * matches only a *; for all keys, leave it out");
     } else {
-        typed_warn_of_placeholder(user->prefix, &why);
+        typed_warn_of_placeholder(user->key_prefix, &why);
     }
     if (why.size) {
-        buf_printf(warning, "the prefix %s of %s %s", user->prefix, user->name, buf_str(&why));
+        buf_printf(warning, "the prefix %s of %s %s", user->key_prefix, user->name, buf_str(&why));
     }
     buf_done(&why);
 }
@@ -127,6 +127,6 @@ void user_line_warn_of_prefix(const struct user *user, struct buf *warning)
 void user_line_write(const struct user *user, struct buf *out)
 {
     buf_printf(out, "%s " HASH_TAG, user->name);
-    buf_put_hex(out, user->hash, sizeof user->hash);
-    buf_printf(out, "%s%s", *user->prefix ? " " : "", user->prefix);
+    buf_put_hex(out, user->secret_hash, sizeof user->secret_hash);
+    buf_printf(out, "%s%s", *user->key_prefix ? " " : "", user->key_prefix);
 }

@@ -9,8 +9,8 @@ enum { USER_NAME_MAX = 64, USER_PREFIX_MAX = 480, USER_HASH_SIZE = 32 };
 
 struct user { /* the texts are filled up with zeros */
     char name[USER_NAME_MAX + 1];
-    char prefix[USER_PREFIX_MAX + 1]; /* "": all keys */
-    uint8_t hash[USER_HASH_SIZE];     /* SHA-256 of the secret */
+    char key_prefix[USER_PREFIX_MAX + 1]; /* "": all keys */
+    uint8_t secret_hash[USER_HASH_SIZE];  /* SHA-256 of the secret */
 };
 
 /* These fill `out` from a name and a prefix, or from a line of the file. They return NULL or what

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-size_t utf8_sequence(const uint8_t *p, size_t left)
+size_t utf8_sequence_length(const uint8_t *p, size_t left)
 {
     static const struct {
         uint8_t mask, lead;
@@ -33,7 +33,7 @@ size_t utf8_sequence(const uint8_t *p, size_t left)
     return 0;
 }
 
-static bool is_ascii_word(const uint8_t *p, size_t left)
+static bool are_next_8_bytes_ascii(const uint8_t *p, size_t left)
 {
     uint64_t word;
 
@@ -49,9 +49,9 @@ bool utf8_is_valid(const void *data, size_t size)
     const uint8_t *p = data;
 
     while (size) {
-        size_t n = is_ascii_word(p, size) ? sizeof(uint64_t)
-                   : *p < 0x80            ? 1
-                                          : utf8_sequence(p, size);
+        size_t n = are_next_8_bytes_ascii(p, size) ? sizeof(uint64_t)
+                   : *p < 0x80                     ? 1
+                                                   : utf8_sequence_length(p, size);
         if (n == 0) {
             return false;
         }
@@ -83,7 +83,7 @@ void utf8_make_printable(void *text, size_t size)
     uint8_t *p = text;
 
     for (size_t i = 0, n; i < size; i += n) {
-        n = utf8 ? utf8_sequence(p + i, size - i) : 1;
+        n = utf8 ? utf8_sequence_length(p + i, size - i) : 1;
         if (utf8_is_control(utf8_decode(p + i, n)) || (p[i] >= 0x80 && !utf8)) {
             memset(p + i, '?', n);
         }
@@ -91,7 +91,7 @@ void utf8_make_printable(void *text, size_t size)
 }
 
 /* Tests eight bytes at once: each term sets the high bit of a byte that is not plain. */
-size_t utf8_count_plain(const uint8_t *p, size_t size)
+size_t utf8_count_plain_ascii(const uint8_t *p, size_t size)
 {
     const uint64_t ones = UINT64_MAX / 255;
     size_t i = 0;
@@ -109,7 +109,7 @@ size_t utf8_count_plain(const uint8_t *p, size_t size)
     return i;
 }
 
-size_t utf8_cut(const char *text, size_t size_max)
+size_t utf8_truncated_size(const char *text, size_t size_max)
 {
     size_t size = strnlen(text, size_max);
 

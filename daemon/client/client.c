@@ -18,24 +18,24 @@ enum { READ_SIZE = 64 * 1024, BACKLOG_RETRY_MS = 10 };
 
 struct client {
     int fd;
-    int reader_fd; /* a pipe that is watched for its reader, see client_watch_output_pipe(); -1: none */
-    uint64_t next_id;
-    struct buf in, out;
-    char socket[sizeof(((struct sockaddr_un *)0)->sun_path)];
+    int output_pipe_fd; /* a pipe that is watched for its reader, see client_watch_output_pipe(); -1: none */
+    uint64_t next_request_id;
+    struct buf receive_buffer, send_buffer;
+    char socket_path[sizeof(((struct sockaddr_un *)0)->sun_path)];
 };
 
 /* ---- Connecting ---- */
 
-static bool is_other_file(const char *path)
+static bool is_non_socket_file(const char *path)
 {
     struct stat st;
 
     return stat(path, &st) == 0 && !S_ISSOCK(st.st_mode);
 }
 
-static int connect_failed(struct ctl_error *e, const char *socket, int error)
+static int fail_to_connect(struct ctl_error *e, const char *socket, int error)
 {
-    if (error == ECONNREFUSED && is_other_file(socket)) {
+    if (error == ECONNREFUSED && is_non_socket_file(socket)) {
         return ctl_fail(
             e, -RD_EDAEMON,
             "no raftd at %s: it is not a socket. [admin] socket in raftd.conf has the path",
@@ -87,7 +87,7 @@ static int connect_until(int fd, const struct sockaddr_un *address, uint64_t dea
     }
 }
 
-int client_connect(const char *socket_path, uint64_t deadline, int *fd, struct ctl_error *e)
+int client_connect_socket(const char *socket_path, uint64_t deadline, int *fd, struct ctl_error *e)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     size_t size = strlen(socket_path);
@@ -101,7 +101,7 @@ int client_connect(const char *socket_path, uint64_t deadline, int *fd, struct c
     int error = s < 0 ? errno : connect_until(s, &address, deadline);
     if (error) {
         fd_close(s);
-        return connect_failed(e, socket_path, error);
+        return fail_to_connect(e, socket_path, error);
     }
     *fd = s;
     return 0;
@@ -111,13 +111,14 @@ int client_open(const char *socket_path, uint64_t deadline, struct client **out,
                 struct ctl_error *e)
 {
     int fd = -1;
-    int code = client_connect(socket_path, deadline, &fd, e);
+    int code = client_connect_socket(socket_path, deadline, &fd, e);
 
     if (code) {
         return code;
     }
-    *out = mem_dup(&(struct client){.fd = fd, .reader_fd = -1, .next_id = 1}, sizeof **out);
-    memcpy((*out)->socket, socket_path, strlen(socket_path) + 1);
+    *out = mem_dup(&(struct client){.fd = fd, .output_pipe_fd = -1, .next_request_id = 1},
+                   sizeof **out);
+    memcpy((*out)->socket_path, socket_path, strlen(socket_path) + 1);
     return 0;
 }
 
@@ -127,8 +128,8 @@ void client_close(struct client **client)
 
     if (c) {
         (void)close(c->fd);
-        buf_done(&c->in);
-        buf_done(&c->out);
+        buf_done(&c->receive_buffer);
+        buf_done(&c->send_buffer);
         mem_free(c);
         *client = NULL;
     }
@@ -136,14 +137,14 @@ void client_close(struct client **client)
 
 /* ---- Sending and receiving ---- */
 
-static int connection_lost(struct client *c, struct ctl_error *e, int error)
+static int fail_connection_lost(struct client *c, struct ctl_error *e, int error)
 {
     bool closed = error == 0 || error == EPIPE || error == ECONNRESET;
 
     return ctl_fail(e, -RD_EDAEMON,
                     "lost raftd at %s: %s. It stopped or refused more connections; "
                     "see its log (journalctl -u raftd)",
-                    c->socket, closed ? "it closed the connection" : err_text(-error));
+                    c->socket_path, closed ? "it closed the connection" : err_text(-error));
 }
 
 int client_fd(const struct client *c)
@@ -153,15 +154,15 @@ int client_fd(const struct client *c)
 
 void client_watch_output_pipe(struct client *c, int fd)
 {
-    c->reader_fd = fd;
+    c->output_pipe_fd = fd;
 }
 
 /* Waits until the socket is ready for `events`. Returns 0, -RD_ETIMEOUT, or -EPIPE if the reader of
  * the output pipe is gone. The caller fills in the error. */
-static int wait_ready(struct client *c, short events, uint64_t deadline)
+static int wait_until_socket_ready(struct client *c, short events, uint64_t deadline)
 {
     for (;;) {
-        struct pollfd p[2] = {{.fd = c->fd, .events = events}, {.fd = c->reader_fd}};
+        struct pollfd p[2] = {{.fd = c->fd, .events = events}, {.fd = c->output_pipe_fd}};
         uint64_t now = mono_now_ms();
         uint64_t left = deadline > now ? deadline - now : 0;
         int n = poll(p, 2, (int)min_u64(left, 60000));
@@ -176,30 +177,30 @@ static int wait_ready(struct client *c, short events, uint64_t deadline)
 
 static int send_all(struct client *c, uint64_t deadline, struct ctl_error *e)
 {
-    while (c->out.size) {
-        ssize_t n = send(c->fd, c->out.data, c->out.size, MSG_NOSIGNAL);
+    while (c->send_buffer.size) {
+        ssize_t n = send(c->fd, c->send_buffer.data, c->send_buffer.size, MSG_NOSIGNAL);
         if (n > 0) {
-            buf_drop(&c->out, (size_t)n);
+            buf_drop_front(&c->send_buffer, (size_t)n);
         } else if (errno == EAGAIN) {
-            if (wait_ready(c, POLLOUT, deadline)) {
+            if (wait_until_socket_ready(c, POLLOUT, deadline)) {
                 return ctl_fail(e, -RD_ETIMEOUT,
                                 "raftd at %s did not take the request in time: it is overloaded "
                                 "or hangs. Nothing was changed",
-                                c->socket);
+                                c->socket_path);
             }
         } else if (errno != EINTR) {
-            return connection_lost(c, e, errno);
+            return fail_connection_lost(c, e, errno);
         }
     }
     return 0;
 }
 
-bool client_is_refusal(const struct admin_reply *reply)
+bool client_is_connection_refusal(const struct admin_reply *reply)
 {
     return reply->id == 0 && reply->code;
 }
 
-json_t *client_json(const struct admin_reply *reply)
+json_t *client_parse_reply(const struct admin_reply *reply)
 {
     return reply->json ? json_loadb((const char *)reply->json->data, reply->json->size,
                                     JSON_ALLOW_NUL, NULL)
@@ -209,21 +210,21 @@ json_t *client_json(const struct admin_reply *reply)
 static int read_more(struct client *c, uint64_t deadline, struct ctl_error *e)
 {
     for (;;) {
-        buf_reserve(&c->in, READ_SIZE);
-        ssize_t n = recv(c->fd, c->in.data + c->in.size, READ_SIZE, 0);
+        buf_reserve(&c->receive_buffer, READ_SIZE);
+        ssize_t n = recv(c->fd, c->receive_buffer.data + c->receive_buffer.size, READ_SIZE, 0);
         if (n > 0) {
-            c->in.size += (size_t)n;
+            c->receive_buffer.size += (size_t)n;
             return 0;
         }
         if (n == 0 || (errno != EAGAIN && errno != EINTR)) {
-            return connection_lost(c, e, n == 0 ? 0 : errno);
+            return fail_connection_lost(c, e, n == 0 ? 0 : errno);
         }
-        int code = errno == EAGAIN ? wait_ready(c, POLLIN, deadline) : 0;
+        int code = errno == EAGAIN ? wait_until_socket_ready(c, POLLIN, deadline) : 0;
         if (code == -EPIPE) {
             return ctl_fail(e, code, "the reader of standard output has closed it");
         }
         if (code) {
-            return ctl_fail(e, code, "raftd at %s did not answer in time", c->socket);
+            return ctl_fail(e, code, "raftd at %s did not answer in time", c->socket_path);
         }
     }
 }
@@ -234,8 +235,8 @@ int client_receive(struct client *c, uint64_t deadline, struct admin_reply *out,
     struct frame frame;
     int found;
 
-    while ((found = frame_parse(c->in.data, c->in.size, FRAME_ADMIN_REPLY_MAX, &frame, NULL)) ==
-           0) {
+    while ((found = frame_parse(c->receive_buffer.data, c->receive_buffer.size,
+                                FRAME_ADMIN_REPLY_MAX, &frame, NULL)) == 0) {
         int code = read_more(c, deadline, e);
         if (code) {
             return code;
@@ -245,9 +246,9 @@ int client_receive(struct client *c, uint64_t deadline, struct admin_reply *out,
         return ctl_fail(e, -RD_EDAEMON,
                         "the process at %s does not speak this raftctl's protocol: is it raftd's "
                         "[admin] socket, and of the same version?",
-                        c->socket);
+                        c->socket_path);
     }
-    buf_drop(&c->in, frame.total);
+    buf_drop_front(&c->receive_buffer, frame.total_size);
     return 0;
 }
 
@@ -262,7 +263,7 @@ static int find_refusal(struct client *c, int lost, struct ctl_error *e)
     /* only what has already arrived */
     while (!code && client_receive(c, 0, &reply, &nothing_more) == 0) {
         const struct blob *m = reply.message;
-        if (client_is_refusal(&reply)) {
+        if (client_is_connection_refusal(&reply)) {
             code = ctl_fail(e, reply.code, "%.*s", m ? (int)m->size : 0,
                             m ? (const char *)m->data : "");
         }
@@ -273,8 +274,8 @@ static int find_refusal(struct client *c, int lost, struct ctl_error *e)
 
 int client_send(struct client *c, struct admin_request *req, uint64_t deadline, struct ctl_error *e)
 {
-    req->id = c->next_id++;
-    int code = admin_request_encode(req, &c->out);
+    req->id = c->next_request_id++;
+    int code = admin_request_encode(req, &c->send_buffer);
     if (code) {
         return ctl_fail(e, code, "the request cannot be sent: %s", err_text(code));
     }
@@ -282,8 +283,8 @@ int client_send(struct client *c, struct admin_request *req, uint64_t deadline, 
     return code == -RD_EDAEMON ? find_refusal(c, code, e) : code;
 }
 
-int client_send_name(struct client *c, const char *command, uint64_t timeout_ms, uint64_t deadline,
-                     uint64_t *id, struct ctl_error *e)
+int client_send_without_args(struct client *c, const char *command, uint64_t timeout_ms,
+                             uint64_t deadline, uint64_t *id, struct ctl_error *e)
 {
     struct admin_request req = {.timeout_ms = (uint32_t)timeout_ms};
 

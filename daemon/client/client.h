@@ -32,8 +32,8 @@ int client_send(struct client *c, struct admin_request *req, uint64_t deadline,
 
 /* Sends a request that has a command name and no arguments. `*id` gets the id that its replies will
  * have. Returns the same codes as client_send(). */
-int client_send_name(struct client *c, const char *command, uint64_t timeout_ms, uint64_t deadline,
-                     uint64_t *id, struct ctl_error *e);
+int client_send_without_args(struct client *c, const char *command, uint64_t timeout_ms,
+                             uint64_t deadline, uint64_t *id, struct ctl_error *e);
 
 /* Receives the next reply, whose id says which request it answers. Returns 0; -RD_ETIMEOUT if none
  * came before the deadline, after which the caller may try again; or -RD_EDAEMON if raftd closed
@@ -43,10 +43,10 @@ int client_receive(struct client *c, uint64_t deadline, struct admin_reply *out,
 
 /* Returns true if this reply refuses the whole connection instead of answering a request. raftd
  * closes the connection after such a reply. */
-bool client_is_refusal(const struct admin_reply *reply);
+bool client_is_connection_refusal(const struct admin_reply *reply);
 
 /* Returns the parsed JSON of a reply, which the caller owns, or NULL if the reply has none. */
-json_t *client_json(const struct admin_reply *reply);
+json_t *client_parse_reply(const struct admin_reply *reply);
 
 /* Makes client_receive() return -EPIPE as soon as the reader of the output pipe `fd` closes it.
  * Otherwise a command that rarely prints would notice that only at its next line. */
@@ -58,6 +58,6 @@ int client_fd(const struct client *c);
 
 /* Connects to the admin socket without creating a `struct client`. `*fd` gets a non-blocking,
  * close-on-exec descriptor. Returns the same codes as client_open(). */
-int client_connect(const char *socket, uint64_t deadline, int *fd, struct ctl_error *e);
+int client_connect_socket(const char *socket, uint64_t deadline, int *fd, struct ctl_error *e);
 
 #endif

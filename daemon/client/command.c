@@ -15,20 +15,21 @@ const struct command *command_find(const struct command *table, const char *name
     return NULL;
 }
 
-struct command_args command_args(const struct command *command)
+struct command_arg_limits command_arg_limits(const struct command *command)
 {
-    struct command_args a = {0};
+    struct command_arg_limits a = {0};
 
-    for (const char *word = command->args; *word && !a.rest; word += strspn(word, " ")) {
+    for (const char *word = command->args_usage; *word && !a.program_usage;
+         word += strspn(word, " ")) {
         a.min += *word != '[';
         a.max++;
-        a.rest = word[*word == '['] == '-' ? word : NULL;
+        a.program_usage = word[*word == '['] == '-' ? word : NULL;
         word += strcspn(word, " ");
     }
     return a;
 }
 
-static bool is_listed(const enum option_id *list, enum option_id option)
+static bool is_option_listed(const enum option_id *list, enum option_id option)
 {
     while (*list != OPT_END && *list != option) {
         list++;
@@ -36,14 +37,14 @@ static bool is_listed(const enum option_id *list, enum option_id option)
     return *list != OPT_END;
 }
 
-bool command_takes(const struct command *command, enum option_id option)
+bool command_takes_option(const struct command *command, enum option_id option)
 {
-    return is_listed(command->options, option);
+    return is_option_listed(command->options, option);
 }
 
-bool command_requires(const struct command *command, enum option_id option)
+bool command_requires_option(const struct command *command, enum option_id option)
 {
-    return is_listed(command->required, option);
+    return is_option_listed(command->required_options, option);
 }
 
 /* ---- Near misses ---- */
@@ -51,7 +52,7 @@ bool command_requires(const struct command *command, enum option_id option)
 /* Names of the same commands in etcdctl, consul, redis-cli and shells. */
 static const struct {
     const char *command;
-    const char *others[6]; /* up to NULL */
+    const char *foreign_spellings[6]; /* up to NULL */
 } foreign_names[] = {
     {"members", {"member list", "operator raft", "member", "peers", "nodes"}},
     {"add-server", {"member add", "add", "join"}},
@@ -81,12 +82,12 @@ static const struct {
 
 /* Returns raftctl's name for a command that another tool calls `name` or "`name` `next`", or NULL.
  * A match of both words takes precedence. */
-static const char *find_by_foreign_name(const char *name, const char *next)
+static const char *find_by_other_tool_name(const char *name, const char *next)
 {
     const size_t size = strlen(name);
     const char *found = NULL;
     for (size_t i = 0; i < sizeof foreign_names / sizeof foreign_names[0]; i++) {
-        for (const char *const *other = foreign_names[i].others; *other; other++) {
+        for (const char *const *other = foreign_names[i].foreign_spellings; *other; other++) {
             if (strcasecmp(*other, name) == 0) {
                 found = foreign_names[i].command;
             } else if (next && strncasecmp(*other, name, size) == 0 && (*other)[size] == ' ' &&
@@ -121,7 +122,7 @@ static const char *find_by_prefix(const struct command *table, const char *name)
 static uint32_t typos_max(const struct command *c, const char *name)
 {
     enum { LONG = 6 };
-    bool changes = c->advice_if_unanswered || command_takes(c, OPT_DATA_DIR);
+    bool changes = c->advice_if_unanswered || command_takes_option(c, OPT_DATA_DIR);
 
     return !changes ? 2 : strlen(name) >= LONG && strncmp(c->name, name, 2) == 0 ? 1 : 0;
 }
@@ -141,9 +142,9 @@ static const char *find_by_spelling(const struct command *table, const char *nam
     return nearest;
 }
 
-const char *command_nearest(const struct command *table, const char *name, const char *next)
+const char *command_suggest_similar(const struct command *table, const char *name, const char *next)
 {
-    const char *nearest = find_by_foreign_name(name, next);
+    const char *nearest = find_by_other_tool_name(name, next);
 
     if (!nearest && strlen(name) >= 3) {
         nearest = find_by_prefix(table, name);

@@ -23,22 +23,22 @@ struct client;
 struct command;
 
 struct ctl {
-    const char *socket; /* borrowed */
+    const char *socket_path; /* borrowed */
     uint64_t timeout_ms;
     /* the deadline of --wait-timeout, which also limits requests and checks; 0 if none */
-    uint64_t ends_at;
-    bool json;
-    bool quiet;                     /* no notes on stderr, only results and errors */
-    bool stdout_is_data;            /* stdout is for a backup, so JSON goes to stderr */
-    bool batch;                     /* stdin holds commands, so no command may read it */
-    bool allows_old_raftd;          /* skips command_check_release() */
-    uint64_t last_warning_hash;     /* a hash of the last warning of raftd that was printed */
-    struct client *client;          /* owned; NULL: not connected */
-    const struct command *commands; /* borrowed: the table of all commands */
+    uint64_t wait_deadline;
+    bool prints_json;
+    bool quiet;                          /* no notes on stderr, only results and errors */
+    bool stdout_carries_backup;          /* stdout is for a backup, so JSON goes to stderr */
+    bool is_batch_mode;                  /* stdin holds commands, so no command may read it */
+    bool allows_old_raftd;               /* skips command_check_raftd_version() */
+    uint64_t last_warning_hash;          /* a hash of the last warning of raftd that was printed */
+    struct client *client;               /* owned; NULL: not connected */
+    const struct command *command_table; /* borrowed: the table of all commands */
 };
 
 /* Returns the set of the signals in `numbers`, a list that ends with 0. */
-static inline sigset_t ctl_signals(const int *numbers)
+static inline sigset_t ctl_signal_set(const int *numbers)
 {
     sigset_t set;
     (void)sigemptyset(&set);
@@ -49,7 +49,7 @@ static inline sigset_t ctl_signals(const int *numbers)
 }
 
 /* Returns the time `ms` from now, on mono_now_ms()'s clock. */
-static inline uint64_t ctl_deadline(uint64_t ms)
+static inline uint64_t ctl_deadline_in(uint64_t ms)
 {
     return mono_now_ms() + ms;
 }

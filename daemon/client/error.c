@@ -20,7 +20,7 @@ int ctl_fail(struct ctl_error *e, int code, const char *format, ...)
     return code;
 }
 
-const char *ctl_code_name(int code)
+const char *ctl_error_code_name(int code)
 {
     switch (-code) {
     case RD_EDAEMON:
@@ -35,7 +35,7 @@ const char *ctl_code_name(int code)
     }
 }
 
-bool ctl_is_transient(int code)
+bool ctl_is_transient_error(int code)
 {
     return code == -RD_EDAEMON || code == -RD_ENOT_READY || code == -RD_ETIMEOUT ||
            code == -RD_ENO_LEADER || code == -RD_ENO_QUORUM || code == -RD_EUNKNOWN_OUTCOME;

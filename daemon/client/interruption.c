@@ -10,7 +10,7 @@ static void on_signal(int number)
     caught = number;
 }
 
-void interruption_catch(bool catches)
+void interruption_set_catching(bool catches)
 {
     static const int endings[] = {SIGHUP, SIGINT, SIGTERM};
     const struct sigaction next = {.sa_handler = catches ? on_signal : SIG_DFL,
@@ -25,7 +25,7 @@ void interruption_catch(bool catches)
     }
 }
 
-int interruption_signal(void)
+int interruption_caught_signal(void)
 {
     return caught;
 }

@@ -5,7 +5,7 @@
 
 /* Starts or stops catching SIGHUP, SIGINT and SIGTERM. An ignored signal stays ignored. If a signal
  * arrives a second time, it ends the process at once. */
-void interruption_catch(bool catches);
-int interruption_signal(void); /* the caught signal, or 0 */
+void interruption_set_catching(bool catches);
+int interruption_caught_signal(void); /* the caught signal, or 0 */
 
 #endif

@@ -4,7 +4,7 @@
 
 #include "core/state/command.h"
 
-int lock_name_read(const char *text, struct blob **out, struct ctl_error *e)
+int lock_name_parse(const char *text, struct blob **out, struct ctl_error *e)
 {
     size_t size = strlen(text);
 

@@ -7,6 +7,6 @@
 
 /* Checks the length of a lock's name, and stores a copy in `*out`, which the caller owns. Returns
  * 0, -RD_EINVALID or -RD_ETOO_LARGE. */
-int lock_name_read(const char *text, struct blob **out, struct ctl_error *e);
+int lock_name_parse(const char *text, struct blob **out, struct ctl_error *e);
 
 #endif

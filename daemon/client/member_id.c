@@ -5,7 +5,7 @@
 
 #include "base/units.h"
 
-int fill_id(const char *what, const char *text, uint32_t *id, struct ctl_error *e)
+int parse_member_id_argument(const char *what, const char *text, uint32_t *id, struct ctl_error *e)
 {
     uint64_t number;
 
@@ -40,7 +40,7 @@ static bool is_address(const char *text)
            text[0] == '[' || units_parse_host_port(text, &with_port) == 0;
 }
 
-const char *member_name_mistaken_for(const char *name)
+const char *member_name_ambiguity(const char *name)
 {
     if (is_number(name)) {
         return "an id";
@@ -48,12 +48,12 @@ const char *member_name_mistaken_for(const char *name)
     return is_address(name) ? "an address" : name[0] == '-' ? "an option" : NULL;
 }
 
-int fill_id_or_name(const char *what, const char *text, uint32_t *id, struct admin_request *req,
-                    struct ctl_error *e)
+int parse_member_id_or_name(const char *what, const char *text, uint32_t *id,
+                            struct admin_request *req, struct ctl_error *e)
 {
-    if (!is_number(text) && strlen(text) < sizeof req->text) {
-        memcpy(req->text, text, strlen(text) + 1);
+    if (!is_number(text) && strlen(text) < sizeof req->text_argument) {
+        memcpy(req->text_argument, text, strlen(text) + 1);
         return 0;
     }
-    return fill_id(what, text, id, e);
+    return parse_member_id_argument(what, text, id, e);
 }

@@ -6,13 +6,13 @@
 #include "client/error.h"
 #include "core/wire/admin.h"
 
-int fill_id(const char *what, const char *text, uint32_t *id, struct ctl_error *e);
+int parse_member_id_argument(const char *what, const char *text, uint32_t *id, struct ctl_error *e);
 /* Parses a member argument. A number is stored in `*id`. Any other word is a name or an address,
  * and is copied to `req->text` to be resolved later. */
-int fill_id_or_name(const char *what, const char *text, uint32_t *id, struct admin_request *req,
-                    struct ctl_error *e);
+int parse_member_id_or_name(const char *what, const char *text, uint32_t *id,
+                            struct admin_request *req, struct ctl_error *e);
 /* Returns what a command would mistake this member name for: "an id", "an address" or "an option".
  * Returns NULL if the name is unambiguous. */
-const char *member_name_mistaken_for(const char *name);
+const char *member_name_ambiguity(const char *name);
 
 #endif

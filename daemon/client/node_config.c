@@ -7,14 +7,14 @@
 
 const char *node_config_path(const struct invocation *inv)
 {
-    return inv->set[OPT_CONFIG] ? inv->text[OPT_CONFIG] : CONFIG_DEFAULT_PATH;
+    return inv->given[OPT_CONFIG] ? inv->text[OPT_CONFIG] : CONFIG_DEFAULT_PATH;
 }
 
-void node_config_ca_key(const struct invocation *inv, char out[PATH_MAX])
+void node_config_ca_key_path(const struct invocation *inv, char out[PATH_MAX])
 {
     const char *config = node_config_path(inv), *slash = strrchr(config, '/');
 
-    if (inv->set[OPT_CA_KEY]) {
+    if (inv->given[OPT_CA_KEY]) {
         (void)snprintf(out, PATH_MAX, "%s", inv->text[OPT_CA_KEY]);
     } else {
         (void)snprintf(out, PATH_MAX, "%.*stls/ca.key", slash ? (int)(slash - config) + 1 : 0,
@@ -22,8 +22,8 @@ void node_config_ca_key(const struct invocation *inv, char out[PATH_MAX])
     }
 }
 
-int node_config_read(const char *path, const char *const *overrides, uint32_t overrides_count,
-                     struct config *out, struct ctl_error *e)
+int node_config_load_path(const char *path, const char *const *overrides, uint32_t overrides_count,
+                          struct config *out, struct ctl_error *e)
 {
     struct buf errors = BUF_INIT, warnings = BUF_INIT;
     int code = config_load(path, overrides, overrides_count, out, &errors, &warnings);
@@ -50,21 +50,21 @@ int node_config_load(const struct invocation *inv, struct config *out, struct ct
                         "file with --config",
                         path);
     }
-    return node_config_read(inv->set[OPT_CONFIG] ? path : NULL, NULL, 0, out, e);
+    return node_config_load_path(inv->given[OPT_CONFIG] ? path : NULL, NULL, 0, out, e);
 }
 
 void node_config_use_socket(struct ctl *ctl, const struct invocation *inv, const struct config *c)
 {
-    const bool is_named = strcmp(ctl->socket, CTL_SOCKET_DEFAULT) != 0;
+    const bool is_named = strcmp(ctl->socket_path, CTL_SOCKET_DEFAULT) != 0;
 
-    if (inv->set[OPT_SOCKET] || (is_named && !inv->set[OPT_CONFIG])) {
+    if (inv->given[OPT_SOCKET] || (is_named && !inv->given[OPT_CONFIG])) {
         return;
     }
-    if (is_named && strcmp(ctl->socket, c->admin_socket) != 0) {
+    if (is_named && strcmp(ctl->socket_path, c->admin_socket) != 0) {
         (void)fprintf(stderr,
                       "RAFTCTL_SOCKET: warning: the variable is ignored, because the node of "
                       "--config has the socket %s; to use another, give --socket\n",
                       c->admin_socket);
     }
-    ctl->socket = c->admin_socket;
+    ctl->socket_path = c->admin_socket;
 }

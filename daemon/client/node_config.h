@@ -14,7 +14,7 @@ const char *node_config_path(const struct invocation *inv);
 
 /* Writes the path of the CA's key to `out`: --ca-key, or tls/ca.key beside the configuration
  * file. */
-void node_config_ca_key(const struct invocation *inv, char out[PATH_MAX]);
+void node_config_ca_key_path(const struct invocation *inv, char out[PATH_MAX]);
 
 /* Loads the file of node_config_path() as raftd does. Returns 0, or a negative code with `e` filled
  * in. */
@@ -22,8 +22,8 @@ int node_config_load(const struct invocation *inv, struct config *out, struct ct
 
 /* Loads a configuration with config_load(). Prints the warnings to stderr, and puts the first error
  * into `e`. */
-int node_config_read(const char *path, const char *const *overrides, uint32_t overrides_count,
-                     struct config *out, struct ctl_error *e);
+int node_config_load_path(const char *path, const char *const *overrides, uint32_t overrides_count,
+                          struct config *out, struct ctl_error *e);
 
 /* Makes `ctl` use the admin socket of the configuration `c`, whose string it borrows. --socket
  * takes precedence, and so does RAFTCTL_SOCKET unless --config is given. */

@@ -327,11 +327,11 @@ const char *options_help(const struct command *command, enum option_id id)
 
 struct parser {
     const struct command *commands;
-    uint32_t count, at;
+    uint32_t word_count, next_word;
     char *const *words;
-    uint32_t line;  /* line number in a lock's file; 0 for the command line */
-    bool only_args; /* after -- */
-    bool unknown;   /* the command is unknown, so the words after it are ignored */
+    uint32_t file_line;      /* line number in a lock's file; 0 for the command line */
+    bool is_after_dashes;    /* after -- */
+    bool is_unknown_command; /* the command is unknown, so the words after it are ignored */
     struct invocation *inv;
     struct ctl_error *error; /* its code is 0 until the first mistake */
     bool is_from_file;       /* the value comes from a lock's file */
@@ -339,7 +339,7 @@ struct parser {
 
 static bool option_applies(const struct command *command, enum option_id id)
 {
-    return id < OPT_GLOBALS || (command && command_takes(command, id));
+    return id < OPT_GLOBALS || (command && command_takes_option(command, id));
 }
 
 /* Records a usage error, unless there is one already, because later mistakes are often caused by
@@ -381,7 +381,7 @@ static bool is_month(const char *text)
            !strcasecmp(word, "monthly") || !strcasecmp(word, "mo");
 }
 
-bool options_may_mean_months(const char *duration)
+bool options_unit_may_be_months(const char *duration)
 {
     return strcmp(duration + strspn(duration, "0123456789. "), "M") == 0;
 }
@@ -389,25 +389,25 @@ bool options_may_mean_months(const char *duration)
 static void parse_duration(struct parser *p, const struct option *o, const char *text,
                            uint64_t *number)
 {
-    const bool is_long = o->low >= 1000;
+    const bool is_long = o->min >= 1000;
     const bool is_history = o == &ctl_options[OPT_SINCE];
     const char *examples = is_history ? "30m, 12h or 7d"
                            : is_long  ? "15m, 24h, 7d or month"
                                       : "500ms or 2s";
     uint64_t v = 0;
 
-    if (is_history && options_may_mean_months(text)) {
+    if (is_history && options_unit_may_be_months(text)) {
         USAGE_ERROR(p,
                     "the unit M of --since could mean minutes, or months as for systemd: write m, "
                     "or days as in 30d");
         return;
     }
-    if (units_parse_duration(text, &v) || v < o->low || v > o->high) {
+    if (units_parse_duration(text, &v) || v < o->min || v > o->max) {
         USAGE_ERROR(p,
                     "%s%s: '%s' is not a duration of %" PRIu64 "%s to %" PRIu64
                     "h with its unit, as in %s",
-                    dashes(p), o->name, text, is_long ? o->low / 1000 : o->low,
-                    is_long ? "s" : "ms", o->high / 3600000, examples);
+                    dashes(p), o->name, text, is_long ? o->min / 1000 : o->min,
+                    is_long ? "s" : "ms", o->max / 3600000, examples);
         return;
     }
     *number = v;
@@ -423,12 +423,11 @@ static void parse_number(struct parser *p, const struct option *o, const char *t
     if (code) {
         USAGE_ERROR(p, "%s%s: '%s' is not a %s", dashes(p), o->name, text,
                     o->kind == OPTION_SIZE ? "size, as in 128 or 4K" : "number");
-    } else if (v < o->low) {
+    } else if (v < o->min) {
         USAGE_ERROR(p, "%s%s: '%s' is below the minimum, %" PRIu64, dashes(p), o->name, text,
-                    o->low);
-    } else if (v > o->high) {
-        USAGE_ERROR(p, "%s%s: '%s' is above the limit, %" PRIu64, dashes(p), o->name, text,
-                    o->high);
+                    o->min);
+    } else if (v > o->max) {
+        USAGE_ERROR(p, "%s%s: '%s' is above the limit, %" PRIu64, dashes(p), o->name, text, o->max);
     } else {
         *number = v;
     }
@@ -436,32 +435,32 @@ static void parse_number(struct parser *p, const struct option *o, const char *t
 
 uint64_t options_number(const struct invocation *inv, enum option_id id, uint64_t absent)
 {
-    return inv->set[id] ? inv->number[id] : absent;
+    return inv->given[id] ? inv->number[id] : absent;
 }
 
-struct option_values *options_values(struct invocation *inv, enum option_id id)
+struct option_values *options_value_list(struct invocation *inv, enum option_id id)
 {
     return id == OPT_VIP ? &inv->addresses : id == OPT_UNIT ? &inv->units : NULL;
 }
 
-const char *options_text(const struct invocation *inv, enum option_id id, uint32_t number)
+const char *options_value_at(const struct invocation *inv, enum option_id id, uint32_t number)
 {
     if (id == OPT_VIP || id == OPT_UNIT) {
         const struct option_values *values = id == OPT_UNIT ? &inv->units : &inv->addresses;
 
         return number < values->count ? values->text[number] : NULL;
     }
-    if (number || !inv->set[id]) {
+    if (number || !inv->given[id]) {
         return NULL;
     }
     return ctl_options[id].kind == OPTION_FLAG ? "yes" : inv->text[id];
 }
 
-const char *options_label(const struct invocation *inv)
+const char *options_instance_label(const struct invocation *inv)
 {
     const char *text = getenv("RAFTCTL_LABEL"); /* NOLINT(concurrency-mt-unsafe) */
 
-    return inv->set[OPT_LABEL] ? inv->text[OPT_LABEL] : text;
+    return inv->given[OPT_LABEL] ? inv->text[OPT_LABEL] : text;
 }
 
 bool options_allow_unsupervised(const struct invocation *inv)
@@ -469,7 +468,7 @@ bool options_allow_unsupervised(const struct invocation *inv)
     const char *text = getenv("RAFTCTL_UNSUPERVISED"); /* NOLINT(concurrency-mt-unsafe) */
     bool is_allowed = false;
 
-    return inv->set[OPT_UNSUPERVISED] ||
+    return inv->given[OPT_UNSUPERVISED] ||
            (text && units_parse_yes_no(text, &is_allowed) == 0 && is_allowed);
 }
 
@@ -477,16 +476,16 @@ bool options_waive_barrier(const struct invocation *inv)
 {
     const char *text = getenv("RAFTCTL_BARRIER"); /* NOLINT(concurrency-mt-unsafe) */
 
-    return inv->set[OPT_BARRIER] || (text && strcasecmp(text, barrier_choices[0]) == 0);
+    return inv->given[OPT_BARRIER] || (text && strcasecmp(text, barrier_choices[0]) == 0);
 }
 
 bool options_differ(const struct invocation *a, const struct invocation *b, enum option_id id)
 {
     if (ctl_options[id].kind != OPTION_TEXT) {
-        return a->set[id] != b->set[id] || (a->set[id] && a->number[id] != b->number[id]);
+        return a->given[id] != b->given[id] || (a->given[id] && a->number[id] != b->number[id]);
     }
     for (uint32_t i = 0;; i++) {
-        const char *of_a = options_text(a, id, i), *of_b = options_text(b, id, i);
+        const char *of_a = options_value_at(a, id, i), *of_b = options_value_at(b, id, i);
 
         if (!of_a || !of_b || strcmp(of_a, of_b) != 0) {
             return of_a || of_b;
@@ -494,7 +493,7 @@ bool options_differ(const struct invocation *a, const struct invocation *b, enum
     }
 }
 
-static void add_value(struct parser *p, enum option_id id, struct option_values *values)
+static void add_repeated_value(struct parser *p, enum option_id id, struct option_values *values)
 {
     const int most = id == OPT_UNIT ? OPTION_UNITS_MAX : OPTION_VALUES_MAX;
 
@@ -502,11 +501,11 @@ static void add_value(struct parser *p, enum option_id id, struct option_values 
         USAGE_ERROR(p, "%s%s: '%s' is one too many; a lock can have at most %d", dashes(p),
                     ctl_options[id].name, p->inv->text[id], most);
     } else {
-        values->line[values->count] = p->line;
+        values->file_line[values->count] = p->file_line;
         values->text[values->count++] = p->inv->text[id];
     }
     p->inv->text[id] = values->text[0];
-    p->inv->line[id] = values->line[0];
+    p->inv->file_line[id] = values->file_line[0];
 }
 
 /* Returns an option's value without quotes and a trailing comment, which are removed in place. A
@@ -515,9 +514,9 @@ static const char *unquote_value(enum option_id id, char *typed)
 {
     const unsigned how = ctl_options[id].kind == OPTION_TEXT ? TYPED_TEXT | TYPED_PATH : 0;
 
-    return id == OPT_FROM || id == OPT_LOCK || id == OPT_VALUE || ctl_options[id].script
+    return id == OPT_FROM || id == OPT_LOCK || id == OPT_VALUE || ctl_options[id].script_kind
                ? typed
-               : typed_read(typed, how | TYPED_ARGUMENT, NULL);
+               : typed_extract_value(typed, how | TYPED_ARGUMENT, NULL);
 }
 
 /* Validates the value of an option and stores it in the invocation. `given` is NULL for a flag
@@ -528,15 +527,15 @@ static void parse_value(struct parser *p, enum option_id id, const char *given)
     uint64_t *number = &p->inv->number[id];
     const char *text = given ? given : "";
 
-    p->inv->set[id] = true;
+    p->inv->given[id] = true;
     p->inv->text[id] = text;
-    p->inv->line[id] = p->line;
-    if (options_values(p->inv, id)) {
-        add_value(p, id, options_values(p->inv, id));
+    p->inv->file_line[id] = p->file_line;
+    if (options_value_list(p->inv, id)) {
+        add_repeated_value(p, id, options_value_list(p->inv, id));
     }
     switch (o->kind) {
     case OPTION_FLAG: /* --json=no has the same effect as no --json */
-        if (given && units_parse_yes_no(given, &p->inv->set[id])) {
+        if (given && units_parse_yes_no(given, &p->inv->given[id])) {
             USAGE_ERROR(p, "%s%s: '%s' is neither yes nor no", dashes(p), o->name, given);
         }
         break;
@@ -571,8 +570,8 @@ int options_set_value(struct invocation *inv, enum option_id id, const char *tex
                       struct ctl_error *e)
 {
     e->code = 0;
-    parse_value(&(struct parser){.inv = inv, .line = line, .error = e, .is_from_file = true}, id,
-                text);
+    parse_value(&(struct parser){.inv = inv, .file_line = line, .error = e, .is_from_file = true},
+                id, text);
     return e->code;
 }
 
@@ -582,8 +581,8 @@ static enum option_id find_option(const struct command *command, const char *nam
 {
     for (enum option_id id = 0; id < OPT_COUNT; id++) {
         const struct option *o = &ctl_options[id];
-        const bool is_named =
-            size ? strlen(o->name) == size && memcmp(o->name, name, size) == 0 : o->letter == *name;
+        const bool is_named = size ? strlen(o->name) == size && memcmp(o->name, name, size) == 0
+                                   : o->short_letter == *name;
 
         if (is_named && option_applies(command, id)) {
             return id;
@@ -592,13 +591,13 @@ static enum option_id find_option(const struct command *command, const char *nam
     return OPT_COUNT;
 }
 
-static void unknown_option(struct parser *p, const char *word)
+static void reject_unknown_option(struct parser *p, const char *word)
 {
     const struct command *c = p->inv->command;
     const bool is_lock =
         strcmp(word, "--lock") == 0 || strncmp(word, "--lock=", strlen("--lock=")) == 0;
 
-    if (c && is_lock && c->names_lock) {
+    if (c && is_lock && c->takes_lock_name) {
         USAGE_ERROR(
             p,
             "this command does not take the option '%s': give the name without --lock, as in "
@@ -622,29 +621,29 @@ static void unknown_option(struct parser *p, const char *word)
 static void parse_option(struct parser *p, enum option_id id, const char *word, char *inside)
 {
     if (id >= OPT_COUNT) {
-        unknown_option(p, word);
+        reject_unknown_option(p, word);
         return;
     }
     const struct option *o = &ctl_options[id];
-    if (!o->value) {
+    if (!o->placeholder) {
         parse_value(p, id, inside ? unquote_value(id, inside) : NULL);
         return;
     }
     if (!inside) {
-        if (p->at == p->count) {
-            USAGE_ERROR(p, "--%s needs a value: --%s %s", o->name, o->name, o->value);
+        if (p->next_word == p->word_count) {
+            USAGE_ERROR(p, "--%s needs a value: --%s %s", o->name, o->name, o->placeholder);
             return;
         }
-        inside = p->words[p->at++];
+        inside = p->words[p->next_word++];
     }
-    if (id >= OPT_GLOBALS && p->inv->set[id] && !options_values(p->inv, id)) {
+    if (id >= OPT_GLOBALS && p->inv->given[id] && !options_value_list(p->inv, id)) {
         USAGE_ERROR(p, "--%s is given twice", o->name); /* it is not clear which one was meant */
         return;
     }
     parse_value(p, id, unquote_value(id, inside));
 }
 
-static void parse_long(struct parser *p, char *word)
+static void parse_long_option(struct parser *p, char *word)
 {
     char *equals = strchr(word, '=');
     size_t size = equals ? (size_t)(equals - word) - 2 : strlen(word) - 2;
@@ -653,11 +652,11 @@ static void parse_long(struct parser *p, char *word)
 }
 
 /* Parses a word of short options, as in -q, -s PATH, -sPATH or -qs PATH. */
-static void parse_letters(struct parser *p, char *word)
+static void parse_short_options(struct parser *p, char *word)
 {
     for (char *c = word + 1; *c; c++) {
         enum option_id id = find_option(p->inv->command, c, 0);
-        bool with_value = id < OPT_COUNT && ctl_options[id].value;
+        bool with_value = id < OPT_COUNT && ctl_options[id].placeholder;
         parse_option(p, id, word, with_value && c[1] ? c + 1 : NULL);
         if (id == OPT_COUNT || with_value) {
             return;
@@ -667,13 +666,13 @@ static void parse_letters(struct parser *p, char *word)
 
 static void parse_command(struct parser *p, const char *word)
 {
-    p->inv->command = p->unknown ? NULL : command_find(p->commands, word);
+    p->inv->command = p->is_unknown_command ? NULL : command_find(p->commands, word);
     if (p->inv->command || p->error->code) {
         return; /* after an unknown option the word may be its value */
     }
-    p->unknown = true;
-    const char *near =
-        command_nearest(p->commands, word, p->at < p->count ? p->words[p->at] : NULL);
+    p->is_unknown_command = true;
+    const char *near = command_suggest_similar(
+        p->commands, word, p->next_word < p->word_count ? p->words[p->next_word] : NULL);
     if (near) {
         USAGE_ERROR(p, "there is no command '%s'; did you mean '%s'?", word, near);
     } else {
@@ -681,7 +680,7 @@ static void parse_command(struct parser *p, const char *word)
     }
 }
 
-static void unexpected_argument(struct parser *p, const char *word)
+static void reject_extra_argument(struct parser *p, const char *word)
 {
     const struct invocation *inv = p->inv;
     const bool is_watch = strcmp(inv->command->name, "watch") == 0;
@@ -690,9 +689,9 @@ static void unexpected_argument(struct parser *p, const char *word)
         USAGE_ERROR(p, INVITATION_REFUSAL);
     } else if (inv->args_count && strcmp(inv->command->name, "transfer") != 0) {
         USAGE_ERROR(p, "unexpected argument '%s' (quote a value that has spaces)", word);
-    } else if (option_applies(inv->command, OPT_LOCK) && !inv->set[OPT_LOCK]) {
+    } else if (option_applies(inv->command, OPT_LOCK) && !inv->given[OPT_LOCK]) {
         USAGE_ERROR(p, "unexpected argument '%s' (for a lock: --lock %s%s)", word,
-                    shell_word(word).text, is_watch ? "; for keys: watch-key" : "");
+                    shell_quote_word(word).text, is_watch ? "; for keys: watch-key" : "");
     } else {
         USAGE_ERROR(p, "unexpected argument '%s'%s", word,
                     is_watch ? " (for keys: watch-key)" : "");
@@ -702,56 +701,56 @@ static void unexpected_argument(struct parser *p, const char *word)
 static void parse_argument(struct parser *p, const char *word)
 {
     struct invocation *inv = p->inv;
-    const struct command_args args = command_args(inv->command);
+    const struct command_arg_limits args = command_arg_limits(inv->command);
 
-    if (args.rest && inv->args_count + 1 == args.max) {
+    if (args.program_usage && inv->args_count + 1 == args.max) {
         inv->args_count++;
-        inv->rest = p->words + p->at - 1;
-        p->at = p->count;
+        inv->program_argv = p->words + p->next_word - 1;
+        p->next_word = p->word_count;
         return;
     }
-    if (args.rest && p->only_args) {
-        USAGE_ERROR(p, "an argument is missing before --: %s", inv->command->args);
+    if (args.program_usage && p->is_after_dashes) {
+        USAGE_ERROR(p, "an argument is missing before --: %s", inv->command->args_usage);
     }
     if (inv->args_count == args.max) {
-        unexpected_argument(p, word);
+        reject_extra_argument(p, word);
         return;
     }
     inv->args[inv->args_count++] = word;
 }
 
-static void check_complete(struct parser *p)
+static void check_required_arguments(struct parser *p)
 {
     struct invocation *inv = p->inv;
 
-    if (inv->set[OPT_HELP] || inv->set[OPT_VERSION]) {
+    if (inv->given[OPT_HELP] || inv->given[OPT_VERSION]) {
         return;
     }
     if (!inv->command) {
         USAGE_ERROR(p, "a command is missing");
         return;
     }
-    const bool needs_one_less = inv->set[OPT_VIP] || inv->set[OPT_ATTACH] || inv->set[OPT_UNIT] ||
-                                inv->set[OPT_LOCK_FILE] || inv->set[OPT_CLEAN_UP] ||
-                                inv->set[OPT_RELOAD] || inv->set[OPT_FREE_UNITS] ||
-                                inv->set[OPT_FORGET];
-    if (inv->args_count + needs_one_less < command_args(inv->command).min) {
-        USAGE_ERROR(p, "an argument is missing: %s", inv->command->args);
+    const bool needs_one_less = inv->given[OPT_VIP] || inv->given[OPT_ATTACH] ||
+                                inv->given[OPT_UNIT] || inv->given[OPT_LOCK_FILE] ||
+                                inv->given[OPT_CLEAN_UP] || inv->given[OPT_RELOAD] ||
+                                inv->given[OPT_FREE_UNITS] || inv->given[OPT_FORGET];
+    if (inv->args_count + needs_one_less < command_arg_limits(inv->command).min) {
+        USAGE_ERROR(p, "an argument is missing: %s", inv->command->args_usage);
     }
-    for (const enum option_id *o = inv->command->required; *o != OPT_END; o++) {
-        if (!inv->set[*o]) {
-            USAGE_ERROR(p, "--%s %s is missing", ctl_options[*o].name, ctl_options[*o].value);
+    for (const enum option_id *o = inv->command->required_options; *o != OPT_END; o++) {
+        if (!inv->given[*o]) {
+            USAGE_ERROR(p, "--%s %s is missing", ctl_options[*o].name, ctl_options[*o].placeholder);
         }
     }
 }
 
 /* Returns true if a word that begins with '-' is a negative number and thus an argument, as in "put
  * n -5". No option has a digit as its letter. */
-static bool is_number(const struct parser *p, const char *word)
+static bool is_negative_number(const struct parser *p, const char *word)
 {
     const struct command *c = p->inv->command;
 
-    return c && c->args[0] && !command_args(c).rest &&
+    return c && c->args_usage[0] && !command_arg_limits(c).program_usage &&
            isdigit((unsigned char)word[1 + (word[1] == '.')]);
 }
 
@@ -759,19 +758,20 @@ int options_parse(const struct command *commands, uint32_t count, char *const *w
                   struct invocation *out, struct ctl_error *e)
 {
     struct parser p = {
-        .commands = commands, .count = count, .words = words, .inv = out, .error = e};
+        .commands = commands, .word_count = count, .words = words, .inv = out, .error = e};
 
-    *out = (struct invocation){.rest = words + count};
+    *out = (struct invocation){.program_argv = words + count};
     e->code = 0;
-    while (p.at < count) {
-        char *word = words[p.at++];
-        bool is_option = !p.only_args && word[0] == '-' && word[1] && !is_number(&p, word);
+    while (p.next_word < count) {
+        char *word = words[p.next_word++];
+        bool is_option =
+            !p.is_after_dashes && word[0] == '-' && word[1] && !is_negative_number(&p, word);
         if (is_option && strcmp(word, "--") == 0) {
-            p.only_args = true;
+            p.is_after_dashes = true;
         } else if (is_option && word[1] == '-') {
-            parse_long(&p, word);
+            parse_long_option(&p, word);
         } else if (is_option) {
-            parse_letters(&p, word);
+            parse_short_options(&p, word);
         } else {
             if (out->command) {
                 parse_argument(&p, word);
@@ -780,12 +780,12 @@ int options_parse(const struct command *commands, uint32_t count, char *const *w
             }
         }
     }
-    check_complete(&p);
+    check_required_arguments(&p);
     if (e->code && strstr(e->message, TYPED_INVITATION)) {
         (void)ctl_fail(e, -RD_EUSAGE, INVITATION_REFUSAL);
     }
     if (e->code && out->command) {
-        e->status = out->command->usage_status;
+        e->exit_status = out->command->usage_exit_status;
     }
     return e->code;
 }

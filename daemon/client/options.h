@@ -118,7 +118,7 @@ enum option_kind {
 };
 
 /* What a reload does with a change of an option in the file of a lock. */
-enum option_key {
+enum option_reload_mode {
     KEY_NONE,  /* the file has no such key */
     KEY_FIXED, /* a change needs a restart */
     /* a reload updates context->inv; a resource that copies the value needs `reload`
@@ -126,22 +126,22 @@ enum option_key {
     KEY_LIVE,
 };
 
-enum option_script {
+enum option_script_kind {
     SCRIPT_NONE,
     SCRIPT_PLAIN,          /* the value is a line for /bin/sh */
     SCRIPT_WITH_ARGUMENTS, /* the same, and script_put_command() adds arguments */
 };
 
 struct option {
-    const char *name; /* without dashes */
-    char letter;      /* the short option; 0 if none */
+    const char *name;  /* without dashes */
+    char short_letter; /* the short option; 0 if none */
     enum option_kind kind;
-    const char *value; /* placeholder in help; NULL if the option takes no value */
-    uint64_t low, high;
+    const char *placeholder; /* placeholder in help; NULL if the option takes no value */
+    uint64_t min, max;
     const char *const *choices; /* NULL-terminated */
     const char *help;
-    enum option_key key;
-    enum option_script script;
+    enum option_reload_mode reload_mode;
+    enum option_script_kind script_kind;
 };
 extern const struct option ctl_options[OPT_COUNT];
 
@@ -154,20 +154,21 @@ enum { INVOCATION_ARGS_MAX = 4, OPTION_VALUES_MAX = 64, OPTION_UNITS_MAX = 16 };
 struct option_values {
     uint32_t count;
     const char *text[OPTION_VALUES_MAX];
-    uint32_t line[OPTION_VALUES_MAX];
+    uint32_t file_line[OPTION_VALUES_MAX];
 };
 
 struct invocation {
     const struct command *command; /* NULL: no command word was given */
     uint32_t args_count;
     const char *args[INVOCATION_ARGS_MAX];
-    /* the other program's command line (see struct command_args); ends with NULL, may be empty */
-    char *const *rest;
+    /* the other program's command line (see struct command_arg_limits); ends with NULL, may be
+     * empty */
+    char *const *program_argv;
     bool is_batch_line; /* the command is a line of a batch */
-    bool set[OPT_COUNT];
+    bool given[OPT_COUNT];
     const char *text[OPT_COUNT];
     uint64_t number[OPT_COUNT];
-    uint32_t line[OPT_COUNT]; /* line number in the lock's file; 0 if from the command line */
+    uint32_t file_line[OPT_COUNT]; /* line number in the lock's file; 0 if from the command line */
     struct option_values addresses, units;
     uint32_t warnings_count;
     const char **warnings; /* see lock_file_warn() */
@@ -187,10 +188,10 @@ int options_set_value(struct invocation *inv, enum option_id id, const char *tex
 /* Returns the numeric value of an option, or `absent` if the option is not given. */
 uint64_t options_number(const struct invocation *inv, enum option_id id, uint64_t absent);
 /* Returns the list of values of a repeatable option, or NULL if the option cannot be repeated. */
-struct option_values *options_values(struct invocation *inv, enum option_id id);
+struct option_values *options_value_list(struct invocation *inv, enum option_id id);
 /* Returns the option's value with index `number`, in the form that options_set_value() accepts, or
  * NULL if there is no such value. */
-const char *options_text(const struct invocation *inv, enum option_id id, uint32_t number);
+const char *options_value_at(const struct invocation *inv, enum option_id id, uint32_t number);
 /* Returns true if the option has different values in `a` and `b`. Parsed values are compared, so 2s
  * equals 2000ms. */
 bool options_differ(const struct invocation *a, const struct invocation *b, enum option_id id);
@@ -199,7 +200,7 @@ bool options_differ(const struct invocation *a, const struct invocation *b, enum
 const char *options_help(const struct command *command, enum option_id id);
 
 /* Returns --label, or else RAFTCTL_LABEL, or NULL if neither is set. */
-const char *options_label(const struct invocation *inv);
+const char *options_instance_label(const struct invocation *inv);
 
 /* These two functions return true if --unsupervised or --barrier none is given, or is set by
  * RAFTCTL_UNSUPERVISED=yes or RAFTCTL_BARRIER=none. */
@@ -207,6 +208,6 @@ bool options_allow_unsupervised(const struct invocation *inv);
 bool options_waive_barrier(const struct invocation *inv);
 
 /* Returns true if the unit of `duration` is M, which means minutes here and months for systemd. */
-bool options_may_mean_months(const char *duration);
+bool options_unit_may_be_months(const char *duration);
 
 #endif

@@ -17,26 +17,26 @@ enum { REPORT_WAIT_MS = 2000 };
 
 static struct {
     bool never_blocks;
-    uint64_t dropped; /* lines dropped since the last one that was written */
-    bool is_cut;      /* only a part of the last line was written */
+    uint64_t dropped_lines;    /* lines dropped since the last one that was written */
+    bool is_last_line_partial; /* only a part of the last line was written */
 } stderr_state;
 
-void ctl_never_block(void)
+void ctl_set_stderr_nonblocking(void)
 {
     stderr_state.never_blocks = true;
 }
 
 /* Writes as much of `text` as the descriptor accepts before `until`, and returns the number of
  * bytes written. SIGPIPE is suppressed, so a pipe without a reader does not end raftctl. */
-static size_t write_until(int fd, const struct buf *text, mono_ms until)
+static size_t write_until_deadline(int fd, const struct buf *text, mono_ms until)
 {
-    const sigset_t broken_pipe = ctl_signals((const int[]){SIGPIPE, 0});
+    const sigset_t broken_pipe = ctl_signal_set((const int[]){SIGPIPE, 0});
     sigset_t mask;
     size_t done = 0;
 
     (void)pthread_sigmask(SIG_BLOCK, &broken_pipe, &mask);
     while (done < text->size) {
-        const ssize_t n = stdfd_write_now(fd, text->data + done, text->size - done);
+        const ssize_t n = stdfd_write_nonblocking(fd, text->data + done, text->size - done);
         const bool is_full = n < 0 && errno == EAGAIN;
         const mono_ms now = mono_now_ms();
 
@@ -59,19 +59,21 @@ static void write_or_drop_line(const char *line, uint64_t wait_ms)
 {
     struct buf text = BUF_INIT;
 
-    if (stderr_state.dropped) {
+    if (stderr_state.dropped_lines) {
         buf_printf(&text,
                    "%sraftctl: lines are missing here, because stderr was full: %" PRIu64 "\n",
-                   stderr_state.is_cut ? "\n" : "", stderr_state.dropped);
+                   stderr_state.is_last_line_partial ? "\n" : "", stderr_state.dropped_lines);
     }
     buf_printf(&text, "%s\n", line);
-    const size_t done = write_until(STDERR_FILENO, &text, ctl_deadline(wait_ms));
-    stderr_state.dropped = done == text.size ? 0 : stderr_state.dropped + 1;
-    stderr_state.is_cut = done ? text.data[done - 1] != '\n' : stderr_state.is_cut;
+    const size_t done = write_until_deadline(STDERR_FILENO, &text, ctl_deadline_in(wait_ms));
+    stderr_state.dropped_lines = done == text.size ? 0 : stderr_state.dropped_lines + 1;
+    stderr_state.is_last_line_partial =
+        done ? text.data[done - 1] != '\n' : stderr_state.is_last_line_partial;
     buf_done(&text);
 }
 
-/* Writes a line to stderr, and frees it. `wait_ms` counts only after ctl_never_block(). */
+/* Writes a line to stderr, and frees it. `wait_ms` counts only after
+ * ctl_set_stderr_nonblocking(). */
 static void print_stderr_line(struct buf *line, uint64_t wait_ms)
 {
     if (stderr_state.never_blocks) {
@@ -82,7 +84,7 @@ static void print_stderr_line(struct buf *line, uint64_t wait_ms)
     buf_done(line);
 }
 
-static int put_piece(const char *piece, size_t size, void *out)
+static int append_json_chunk(const char *piece, size_t size, void *out)
 {
     buf_put(out, piece, size);
     return 0;
@@ -95,33 +97,33 @@ json_t *ctl_json_number(uint64_t number)
 
 void ctl_put_json(const json_t *value, struct buf *out)
 {
-    (void)json_dump_callback(value, put_piece, out, JSON_COMPACT | JSON_REAL_PRECISION(12));
+    (void)json_dump_callback(value, append_json_chunk, out, JSON_COMPACT | JSON_REAL_PRECISION(12));
 }
 
-void ctl_put_new_json(json_t *value, struct buf *out)
+void ctl_put_json_and_free(json_t *value, struct buf *out)
 {
     ctl_put_json(value, out);
     json_decref(value);
 }
 
-void ctl_error_json(const struct ctl_error *e, struct buf *out)
+void ctl_put_error_json(const struct ctl_error *e, struct buf *out)
 {
-    json_t *leader = e->leader ? json_integer(e->leader) : NULL;
-    json_t *line = e->line ? ctl_json_number(e->line) : NULL;
-    ctl_put_new_json(json_pack("{s:{s:s, s:s, s:o?, s:o*}}", "error", "code",
-                               ctl_code_name(e->code), "message", e->message, "leader", leader,
-                               "line", line),
-                     out);
+    json_t *leader = e->leader_id ? json_integer(e->leader_id) : NULL;
+    json_t *line = e->input_line ? ctl_json_number(e->input_line) : NULL;
+    ctl_put_json_and_free(json_pack("{s:{s:s, s:s, s:o?, s:o*}}", "error", "code",
+                                    ctl_error_code_name(e->code), "message", e->message, "leader",
+                                    leader, "line", line),
+                          out);
 }
 
-static void report_json(const struct ctl *ctl, const struct ctl_error *e)
+static void report_error_as_json(const struct ctl *ctl, const struct ctl_error *e)
 {
     struct buf out = BUF_INIT;
 
-    ctl_error_json(e, &out);
+    ctl_put_error_json(e, &out);
     if (stderr_state.never_blocks && !isatty(STDOUT_FILENO)) {
         buf_put_u8(&out, '\n');
-        (void)write_until(STDOUT_FILENO, &out, ctl_deadline(REPORT_WAIT_MS));
+        (void)write_until_deadline(STDOUT_FILENO, &out, ctl_deadline_in(REPORT_WAIT_MS));
         buf_done(&out);
     } else {
         (void)ctl_print_result(ctl, &out, &(struct ctl_error){0});
@@ -134,21 +136,21 @@ int ctl_report_error(const struct ctl *ctl, const char *command, const struct ct
     const bool has_code = e->code != -RD_EUSAGE && e->code != -RD_EDAEMON && !e->hides_code;
     struct buf out = BUF_INIT;
 
-    if (ctl->json) {
-        report_json(ctl, e);
+    if (ctl->prints_json) {
+        report_error_as_json(ctl, e);
     } else {
         buf_printf(&out, "raftctl: %s%s%s%s%s", command ? command : "", command ? ": " : "",
-                   has_code ? ctl_code_name(e->code) : "", has_code ? ": " : "", e->message);
-        if (e->leader && e->code == -RD_ENOT_LEADER) {
-            buf_printf(&out, " (the leader is node %u)", e->leader);
+                   has_code ? ctl_error_code_name(e->code) : "", has_code ? ": " : "", e->message);
+        if (e->leader_id && e->code == -RD_ENOT_LEADER) {
+            buf_printf(&out, " (the leader is node %u)", e->leader_id);
         }
         print_stderr_line(&out, REPORT_WAIT_MS);
     }
-    return e->status ? e->status : err_exit_ctl(e->code);
+    return e->exit_status ? e->exit_status : err_raftctl_exit_status(e->code);
 }
 
-__attribute__((format(printf, 2, 0))) static void put_line(struct buf *text, const char *format,
-                                                           va_list args)
+__attribute__((format(printf, 2, 0))) static void
+vprint_stderr_line(struct buf *text, const char *format, va_list args)
 {
     buf_vprintf(text, format, args);
     size_t size = strlen(buf_str(text));
@@ -165,7 +167,7 @@ void ctl_note(const struct ctl *ctl, const char *format, ...)
         return;
     }
     va_start(args, format);
-    put_line(&text, format, args);
+    vprint_stderr_line(&text, format, args);
     va_end(args);
 }
 
@@ -184,17 +186,17 @@ void ctl_warn(const char *command, const char *format, ...)
 
     buf_printf(&text, "raftctl: %s: ", command);
     va_start(args, format);
-    put_line(&text, format, args);
+    vprint_stderr_line(&text, format, args);
     va_end(args);
 }
 
 /* On a terminal, control characters are made visible, because JSON escapes only those of ASCII. */
-int ctl_write(const struct buf *out, struct ctl_error *e)
+int ctl_write_stdout(const struct buf *out, struct ctl_error *e)
 {
     struct buf safe = BUF_INIT;
 
     if (isatty(STDOUT_FILENO)) {
-        buf_put_visible(&safe, out->data, out->size);
+        buf_put_escaping_controls(&safe, out->data, out->size);
         out = &safe;
     }
     int code = fd_write_all(STDOUT_FILENO, out->data, out->size);
@@ -207,39 +209,39 @@ int ctl_write(const struct buf *out, struct ctl_error *e)
 int ctl_write_line(struct buf *out, struct ctl_error *e)
 {
     buf_put_u8(out, '\n');
-    return ctl_write(out, e);
+    return ctl_write_stdout(out, e);
 }
 
 int ctl_print_result(const struct ctl *ctl, struct buf *out, struct ctl_error *e)
 {
-    if (!ctl->stdout_is_data) {
-        return ctl_print_line(out, e);
+    if (!ctl->stdout_carries_backup) {
+        return ctl_print_line_and_free(out, e);
     }
     (void)fprintf(stderr, "%s\n", buf_str(out));
     buf_done(out);
     return 0;
 }
 
-int ctl_print(struct buf *out, struct ctl_error *e)
+int ctl_print_and_free(struct buf *out, struct ctl_error *e)
 {
-    int code = ctl_write(out, e);
+    int code = ctl_write_stdout(out, e);
 
     buf_done(out);
     return code;
 }
 
-int ctl_print_line(struct buf *out, struct ctl_error *e)
+int ctl_print_line_and_free(struct buf *out, struct ctl_error *e)
 {
     buf_put_u8(out, '\n');
-    return ctl_print(out, e);
+    return ctl_print_and_free(out, e);
 }
 
 int ctl_print_json(json_t *value, struct ctl_error *e)
 {
     struct buf out = BUF_INIT;
 
-    ctl_put_new_json(value, &out);
-    return ctl_print_line(&out, e);
+    ctl_put_json_and_free(value, &out);
+    return ctl_print_line_and_free(&out, e);
 }
 
 int ctl_printf(struct ctl_error *e, const char *format, ...)
@@ -250,10 +252,10 @@ int ctl_printf(struct ctl_error *e, const char *format, ...)
     va_start(args, format);
     buf_vprintf(&out, format, args);
     va_end(args);
-    return ctl_print(&out, e);
+    return ctl_print_and_free(&out, e);
 }
 
-int ctl_read(struct buf *in, size_t size)
+int ctl_read_stdin(struct buf *in, size_t size)
 {
     enum { READ_SIZE = 64 * 1024 };
 
@@ -268,7 +270,7 @@ int ctl_read(struct buf *in, size_t size)
     return 1;
 }
 
-void ctl_protect_output(const char *command)
+void ctl_make_stdout_private(const char *command)
 {
     struct stat st;
 

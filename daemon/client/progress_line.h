@@ -33,14 +33,14 @@ enum progress_style {
 
 struct progress_line {
     enum progress_style style;
-    uint64_t began;
-    bool has_report; /* raftd has reported progress */
-    bool is_pending; /* the newest text is not shown yet */
-    char step[PROGRESS_STEP_SIZE];
+    uint64_t wait_began_at;
+    bool has_raftd_report; /* raftd has reported progress */
+    bool has_unshown_text; /* the newest text is not shown yet */
+    char step_name[PROGRESS_STEP_SIZE];
     struct buf text;
-    uint64_t shown_at; /* when a text was last shown */
+    uint64_t last_shown_at; /* when a text was last shown */
     char shown_step[PROGRESS_STEP_SIZE];
-    struct buf shown; /* the text shown last; empty: none yet */
+    struct buf shown_text; /* the text shown last; empty: none yet */
 };
 
 void progress_begin(struct progress_line *p, enum progress_style style, uint64_t now);
@@ -57,7 +57,7 @@ void progress_handle_report(struct progress_line *p, const void *json, size_t js
 
 /* Returns the time at which progress_tick() has to be called next, or UINT64_MAX if there is
  * nothing to show. */
-uint64_t progress_due(const struct progress_line *p);
+uint64_t progress_next_tick_at(const struct progress_line *p);
 void progress_tick(struct progress_line *p, uint64_t now, struct buf *out);
 
 void progress_end(struct progress_line *p, struct buf *out);

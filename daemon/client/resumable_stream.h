@@ -10,9 +10,9 @@ struct resumable_stream {
     const struct command *command;
     struct admin_request request; /* on_reply() may change it for the next connection */
     int (*on_reply)(struct resumable_stream *w, const json_t *reply, struct ctl_error *e);
-    void *user;
-    bool has_begun;      /* at least one reply has been handled */
-    bool is_interrupted; /* the stream was interrupted after the last reply */
+    void *user_data;
+    bool has_received_reply; /* at least one reply has been handled */
+    bool is_interrupted;     /* the stream was interrupted after the last reply */
 };
 
 /* Sends the request and passes each reply to `w->take`, reconnecting after temporary errors.

@@ -9,11 +9,11 @@
 
 /* Appends `before` and the last line that a failed script has printed, in quotes. Appends nothing
  * if the cause has no output, which raftd shows only to privileged users. */
-void service_put_output(const json_t *cause, const char *before, struct buf *out);
+void service_put_script_output(const json_t *cause, const char *before, struct buf *out);
 
 /* Appends `before` and the cause: `its check fails on web2: exit 7, "connection refused"`. Appends
  * nothing without a cause. */
-void service_put_cause(const json_t *cause, const char *before, struct buf *out);
+void service_put_failure_cause(const json_t *cause, const char *before, struct buf *out);
 
 /* Returns true if the record says that the service has failed, and has not been up since. */
 bool service_has_failed(const json_t *record);
@@ -23,11 +23,11 @@ void service_put_outage(const json_t *record, struct buf *out);
 
 /* Appends ". The service is down" and the cause, if service_has_failed(). The text has no duration,
  * so it stays the same while a command waits. */
-void service_put_if_down(const json_t *record, struct buf *out);
+void service_put_cause_if_down(const json_t *record, struct buf *out);
 
 /* Appends `before` and the labels of the instances: "v2 on web1, v1 on web2". Appends nothing if no
- * instance has a label. `answer` has the names of the members, as for answer_name_in(). */
-void service_put_labels(const json_t *answer, const json_t *record, const char *before,
-                        struct buf *out);
+ * instance has a label. `answer` has the names of the members, as for answer_find_member_name(). */
+void service_put_instance_labels(const json_t *answer, const json_t *record, const char *before,
+                                 struct buf *out);
 
 #endif

@@ -20,7 +20,7 @@ void state_put_name(struct buf *out, const char *name)
     }
 }
 
-static bool is_outside(const char *state)
+static bool is_non_member_state(const char *state)
 {
     return strcmp(state, "unconfigured") == 0 || strcmp(state, "forming") == 0 ||
            strcmp(state, "joining") == 0 || strcmp(state, "removed") == 0;
@@ -31,20 +31,20 @@ void state_put_summary(const json_t *answer, struct buf *out)
     const json_t *leader = json_object_get(answer, "leader");
 
     if (answer_is_lock_state(answer)) {
-        terminal_put_safe(out, answer_or_dash(answer, "reason"));
+        terminal_put_safe(out, answer_text_or_dash(answer, "reason"));
         return;
     }
     buf_put_str(out, "this node is ");
-    state_put_name(out, answer_or_dash(answer, "state"));
+    state_put_name(out, answer_text_or_dash(answer, "state"));
     buf_printf(out, " in term %" PRIu64 ", ", answer_number(answer, "term", 0));
     if (json_is_object(leader)) {
-        terminal_printf(out, "%s leads", answer_label_of_object(NULL, leader).text);
+        terminal_printf(out, "%s leads", answer_label_of_member(NULL, leader).text);
     } else {
         const char *reason = answer_text(answer, "reason");
 
         buf_put_str(out, "no leader is known");
         /* Other reasons contain times, which are out of date here. */
-        if (reason && reason[0] && is_outside(answer_or_dash(answer, "state"))) {
+        if (reason && reason[0] && is_non_member_state(answer_text_or_dash(answer, "state"))) {
             terminal_printf(out, ": %s", reason);
         }
     }

@@ -16,10 +16,10 @@
 
 /* Returns the next character and advances `*text`. A byte that is not valid UTF-8 counts as a
  * control character. */
-static wchar_t take_char(const char **text)
+static wchar_t decode_next_char(const char **text)
 {
     const uint8_t *p = (const uint8_t *)*text;
-    size_t size = *p < 0x80 ? 1 : utf8_sequence(p, strnlen(*text, 4));
+    size_t size = *p < 0x80 ? 1 : utf8_sequence_length(p, strnlen(*text, 4));
 
     *text += size ? size : 1;
     return size ? (wchar_t)utf8_decode(p, size) : 0x7f;
@@ -39,58 +39,58 @@ void terminal_use_locale(void)
 
 wchar_t terminal_next_char(const char **text)
 {
-    wchar_t c = take_char(text);
+    wchar_t c = decode_next_char(text);
 
     return wcwidth(c) < 0 ? L'?' : c;
 }
 
-static size_t take_width(const char **text)
+static size_t consume_char_width(const char **text)
 {
     return (size_t)wcwidth(terminal_next_char(text));
 }
 
-size_t terminal_width(const char *text)
+size_t terminal_text_width(const char *text)
 {
     size_t width = 0;
 
     while (*text) {
-        width += take_width(&text);
+        width += consume_char_width(&text);
     }
     return width;
 }
 
-void terminal_fill(struct buf *out, char c, size_t count)
+void terminal_put_repeated(struct buf *out, char c, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         buf_put_u8(out, (uint8_t)c);
     }
 }
 
-void terminal_cut(struct buf *out, const char *text, size_t columns)
+void terminal_put_truncated(struct buf *out, const char *text, size_t columns)
 {
     enum { DOTS = 2 };
     const char *end = text;
     const char *next = text;
     size_t width = 0;
 
-    if (terminal_width(text) <= columns) {
+    if (terminal_text_width(text) <= columns) {
         buf_put_str(out, text);
         return;
     }
-    for (size_t more = take_width(&next); width + more + DOTS <= columns;
-         more = take_width(&next)) {
+    for (size_t more = consume_char_width(&next); width + more + DOTS <= columns;
+         more = consume_char_width(&next)) {
         width += more;
         end = next;
     }
     buf_put(out, text, (size_t)(end - text));
-    terminal_fill(out, '.', columns - width);
+    terminal_put_repeated(out, '.', columns - width);
 }
 
 void terminal_put_safe(struct buf *out, const char *text)
 {
     while (*text) {
         const char *begin = text;
-        if (utf8_is_control((uint32_t)take_char(&text))) {
+        if (utf8_is_control((uint32_t)decode_next_char(&text))) {
             buf_put_u8(out, '?');
         } else {
             buf_put(out, begin, (size_t)(text - begin));
@@ -115,12 +115,12 @@ void terminal_printf(struct buf *out, const char *format, ...)
 
 /* Appends the bytes with backslash escapes. Control characters beyond ASCII are escaped only with
  * `all_controls` or on a terminal, so that scripts get them unchanged. */
-static void escape(struct buf *out, const void *data, size_t size, bool all_controls)
+static void put_with_escapes(struct buf *out, const void *data, size_t size, bool all_controls)
 {
     const uint8_t *p = data;
 
     while (size) {
-        size_t n = utf8_sequence(p, size);
+        size_t n = utf8_sequence_length(p, size);
         if (*p == '\n' || *p == '\t' || *p == '\\') {
             buf_printf(out, "\\%c", *p == '\n' ? 'n' : *p == '\t' ? 't' : '\\');
         } else if (n == 0 || (utf8_is_control(utf8_decode(p, n)) &&
@@ -135,19 +135,19 @@ static void escape(struct buf *out, const void *data, size_t size, bool all_cont
     }
 }
 
-void terminal_escaped(struct buf *out, const void *data, size_t size)
+void terminal_put_escaped(struct buf *out, const void *data, size_t size)
 {
-    escape(out, data, size, false);
+    put_with_escapes(out, data, size, false);
 }
 
-void terminal_label(struct buf *out, const void *data, size_t size)
+void terminal_put_escaped_name(struct buf *out, const void *data, size_t size)
 {
-    escape(out, data, size, true);
+    put_with_escapes(out, data, size, true);
 }
 
 /* ---- Tables ---- */
 
-void table_cell(struct table *t, const char *format, ...)
+void table_add_cell(struct table *t, const char *format, ...)
 {
     struct buf text = BUF_INIT;
     va_list args;
@@ -162,41 +162,44 @@ void table_cell(struct table *t, const char *format, ...)
 
 /* Sets `hidden` for the spare columns that have to be dropped to fit the table's width. Returns the
  * gap between the remaining columns. */
-static size_t table_hide(const struct table *t, const size_t *widths, bool *hidden)
+static size_t table_hide_columns(const struct table *t, const size_t *widths, bool *hidden)
 {
-    size_t gaps = t->columns - 1;
+    size_t gaps = t->column_count - 1;
     size_t width = gaps;
 
-    for (uint32_t i = 0; i < t->columns; i++) {
+    for (uint32_t i = 0; i < t->column_count; i++) {
         width += widths[i];
     }
     if (t->width_max == 0 || width + gaps <= t->width_max) {
         return 2;
     }
-    for (uint32_t i = 0; i < t->columns && t->droppable[i] && width > t->width_max; i++) {
-        hidden[t->droppable[i]] = true;
-        width -= widths[t->droppable[i]] + 1;
+    for (uint32_t i = 0; i < t->column_count && t->droppable_columns[i] && width > t->width_max;
+         i++) {
+        hidden[t->droppable_columns[i]] = true;
+        width -= widths[t->droppable_columns[i]] + 1;
     }
     return 1;
 }
 
 /* Fits the table into its maximum width: narrows the columns that may be cut, which share the free
  * space equally, and hides spare columns. Returns the gap between columns. */
-static size_t table_fit(const struct table *t, size_t *widths, bool *hidden)
+static size_t table_fit_to_width(const struct table *t, size_t *widths, bool *hidden)
 {
     size_t missing[TABLE_COLUMNS_MAX] = {0};
     size_t used = 0; /* with a gap behind the last column */
 
-    for (uint32_t i = 0; t->width_max && i < t->columns; i++) {
-        missing[i] = t->cut_to[i] && widths[i] > t->cut_to[i] ? widths[i] - t->cut_to[i] : 0;
+    for (uint32_t i = 0; t->width_max && i < t->column_count; i++) {
+        missing[i] = t->truncation_width[i] && widths[i] > t->truncation_width[i]
+                         ? widths[i] - t->truncation_width[i]
+                         : 0;
         widths[i] -= missing[i];
     }
-    size_t gap = table_hide(t, widths, hidden);
-    for (uint32_t i = 0; i < t->columns; i++) {
+    size_t gap = table_hide_columns(t, widths, hidden);
+    for (uint32_t i = 0; i < t->column_count; i++) {
         used += hidden[i] ? 0 : widths[i] + gap;
     }
     for (size_t round = 0; round < t->width_max; round++) {
-        for (uint32_t i = 0; i < t->columns && used < t->width_max + gap; i++) {
+        for (uint32_t i = 0; i < t->column_count && used < t->width_max + gap; i++) {
             bool grows = !hidden[i] && round < missing[i];
             widths[i] += grows;
             used += grows;
@@ -207,52 +210,52 @@ static size_t table_fit(const struct table *t, size_t *widths, bool *hidden)
 
 static void put_cell(const struct table *t, const char *text, size_t columns, struct buf *out)
 {
-    size_t rest = terminal_width(text);
-    size_t kept = t->keeps_ends && rest > columns ? columns / 2 : 0;
+    size_t rest = terminal_text_width(text);
+    size_t kept = t->truncates_in_middle && rest > columns ? columns / 2 : 0;
     const char *end = text;
 
     while (rest > kept) {
-        rest -= take_width(&end);
+        rest -= consume_char_width(&end);
     }
-    terminal_cut(out, text, columns - rest);
+    terminal_put_truncated(out, text, columns - rest);
     buf_put_str(out, rest ? end : "");
 }
 
-void table_heads(struct table *t, const char *const *heads)
+void table_add_headings(struct table *t, const char *const *heads)
 {
-    for (t->columns = 0; heads[t->columns]; t->columns++) {
-        table_cell(t, "%s", heads[t->columns]);
+    for (t->column_count = 0; heads[t->column_count]; t->column_count++) {
+        table_add_cell(t, "%s", heads[t->column_count]);
     }
 }
 
-void table_end(struct table *t, struct buf *out)
+void table_render_and_free(struct table *t, struct buf *out)
 {
     size_t widths[TABLE_COLUMNS_MAX] = {0};
     const char *cells = (const char *)t->cells.data;
     uint32_t column = 0;
 
     for (size_t at = 0; at < t->cells.size; at += strlen(cells + at) + 1) {
-        size_t width = terminal_width(cells + at);
+        size_t width = terminal_text_width(cells + at);
         widths[column] = max_u64(width, widths[column]);
-        column = (column + 1) % t->columns;
+        column = (column + 1) % t->column_count;
     }
     bool hidden[TABLE_COLUMNS_MAX] = {0};
-    size_t gap = table_fit(t, widths, hidden);
+    size_t gap = table_fit_to_width(t, widths, hidden);
     size_t pending_blanks = 0; /* blanks that are written only if text follows */
     for (size_t at = 0; at < t->cells.size; at += strlen(cells + at) + 1) {
-        size_t width = terminal_width(cells + at);
+        size_t width = terminal_text_width(cells + at);
         size_t pad = widths[column] > width ? widths[column] - width : 0;
-        if (t->right[column] && !hidden[column]) {
+        if (t->right_aligned[column] && !hidden[column]) {
             pending_blanks += pad;
             pad = 0;
         }
         if (cells[at] && !hidden[column]) {
-            terminal_fill(out, ' ', pending_blanks);
+            terminal_put_repeated(out, ' ', pending_blanks);
             put_cell(t, cells + at, widths[column], out);
             pending_blanks = 0;
         }
         pending_blanks += hidden[column] ? 0 : pad + gap;
-        column = (column + 1) % t->columns;
+        column = (column + 1) % t->column_count;
         if (column == 0) {
             buf_put_u8(out, '\n');
             pending_blanks = 0;
@@ -285,7 +288,7 @@ size_t terminal_columns(void)
 /* Returns the blank at which to break a line: the last one after column `from` that leaves at most
  * `columns`, or else the next one. Returns NULL if the line is short enough or has no blank. Colour
  * sequences take no columns. */
-static const char *find_break(const char *line, size_t from, size_t columns)
+static const char *find_line_break(const char *line, size_t from, size_t columns)
 {
     const char *found = NULL;
     size_t column = 0;
@@ -296,7 +299,7 @@ static const char *find_break(const char *line, size_t from, size_t columns)
             continue;
         }
         found = *at == ' ' && column > from ? at : found;
-        column += take_width(&at);
+        column += consume_char_width(&at);
         if (column > columns && found) {
             return found;
         }
@@ -312,12 +315,12 @@ void terminal_wrap(struct buf *out, size_t begin, size_t indent, size_t columns)
 
     out->size = columns ? begin : out->size;
     while (columns && *line) {
-        const char *place = find_break(line, column ? 0 : indent, columns - column);
+        const char *place = find_line_break(line, column ? 0 : indent, columns - column);
         const char *end = place ? place : line + strcspn(line, "\n");
         buf_put(out, line, (size_t)(end - line));
         buf_put_u8(out, '\n');
         column = place ? indent : 0;
-        terminal_fill(out, ' ', column);
+        terminal_put_repeated(out, ' ', column);
         line = *end ? end + 1 : end;
     }
     mem_free(text);

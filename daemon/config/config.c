@@ -17,7 +17,7 @@ int config_source_load(const struct config_source *source, struct config *out, s
     int rc = -RD_ECONFIG;
 
     l->path = source->path;
-    l->running_id = source->node_id;
+    l->running_node_id = source->node_id;
     l->errors = errors;
     l->warnings = warnings;
     for (const struct config_option *o = option_table; o < option_table + OPTIONS; o++) {
@@ -29,7 +29,7 @@ int config_source_load(const struct config_source *source, struct config *out, s
     }
     if (readable) { /* else it is not known which variables count */
         load_environment(l);
-        load_check(l);
+        load_fill_defaults_and_check(l);
     }
     if (l->errors_count == 0) {
         *out = l->config;
@@ -46,7 +46,7 @@ int config_load(const char *path, const char *const *overrides, uint32_t overrid
         .path = path ? path : CONFIG_DEFAULT_PATH,
         .overrides = overrides,
         .overrides_count = overrides_count,
-        .is_missing = !path && load_is_missing(CONFIG_DEFAULT_PATH),
+        .is_default_file_missing = !path && load_is_file_missing(CONFIG_DEFAULT_PATH),
     };
 
     return config_source_load(&source, out, errors, warnings);
@@ -57,11 +57,11 @@ struct config_origin config_origin(const struct config *c, const char *section, 
     const struct config_option *o = option_find(section, key);
 
     rd_assert(o);
-    return c->origins[o - option_table];
+    return c->option_origins[o - option_table];
 }
 
-void config_put_place(const struct config *c, const char *path, const char *section,
-                      const char *key, struct buf *out)
+void config_put_error_prefix(const struct config *c, const char *path, const char *section,
+                             const char *key, struct buf *out)
 {
     const struct config_origin origin = config_origin(c, section, key);
     const struct config_option *o = option_find(section, key);
@@ -69,10 +69,11 @@ void config_put_place(const struct config *c, const char *path, const char *sect
 
     buf_printf(&override, "%s.%s=", section, key);
     option_print(o, c, 0, &override);
-    const struct value_place place = {.line = origin.line,
-                                      .text = origin.is_override ? buf_str(&override) : NULL,
-                                      .variable = origin.is_variable ? o : NULL};
-    load_put_place(path, place, out);
+    const struct value_location place = {.line = origin.line,
+                                         .override_argument =
+                                             origin.is_override ? buf_str(&override) : NULL,
+                                         .env_option = origin.is_from_env ? o : NULL};
+    load_put_location_prefix(path, place, out);
     buf_printf(out, "%s.%s: ", section, key);
     buf_done(&override);
 }
@@ -104,8 +105,8 @@ static void dump_origin(const struct config_option *o, const struct config_origi
 
     if (origin->is_computed) {
         buf_put_str(&text, "computed");
-    } else if (origin->is_variable) {
-        buf_put_str(&text, info.variable);
+    } else if (origin->is_from_env) {
+        buf_put_str(&text, info.env_variable);
     } else if (origin->line) {
         buf_printf(&text, "%s:%d", path, origin->line);
         if (origin->last_line != origin->line) {
@@ -115,8 +116,8 @@ static void dump_origin(const struct config_option *o, const struct config_origi
     } else {
         buf_put_str(&text, origin->is_override ? "-o" : "default");
     }
-    if (origin->hides_variable) {
-        buf_printf(&text, " (%s is ignored)", info.variable);
+    if (origin->overrides_env_variable) {
+        buf_printf(&text, " (%s is ignored)", info.env_variable);
     }
     utf8_make_printable(text.data, text.size);
     (void)fprintf(out, "# Source: %s\n", buf_str(&text));
@@ -136,7 +137,7 @@ static void dump_values(const struct config_option *o, const struct config *c, F
         value.size = 0;
         typed.size = 0;
         option_print(o, c, i, &value);
-        typed_write(buf_str(&value), &typed);
+        typed_put_quoted_if_needed(buf_str(&value), &typed);
         (void)fprintf(out, "%s =%s%s\n", o->key, typed.size ? " " : "", buf_str(&typed));
     }
     buf_done(&value);
@@ -152,7 +153,7 @@ void config_dump(const struct config *c, const char *path, FILE *out)
             (void)fprintf(out, "\n[%s]\n", o->section);
         }
         dump_help(o, out);
-        dump_origin(o, &c->origins[i], path, out);
+        dump_origin(o, &c->option_origins[i], path, out);
         dump_values(o, c, out);
     }
 }

@@ -32,7 +32,7 @@ static const struct {
     {"*_NAME", "/*/raftd*"}, /* a link named raftd-node sets RAFTD_NODE_NAME=/web/raftd-node */
 };
 
-static bool is_foreign(const char *name, const char *value)
+static bool is_unrelated_variable(const char *name, const char *value)
 {
     for (size_t i = 0; i < sizeof foreign / sizeof *foreign; i++) {
         if (fnmatch(foreign[i].name, name, 0) == 0 &&
@@ -57,14 +57,14 @@ static void warn_of_quotes(struct config_loader *l, const struct config_option *
         buf_printf(&why, "the quotes of %.300s are part of the value; remove them",
                    o->flags & OPTION_SECRET ? "the variable" : value);
     }
-    load_warning(l, o, (struct value_place){.variable = o}, &why);
+    load_warning(l, o, (struct value_location){.env_option = o}, &why);
     buf_done(&why);
 }
 
 static void load_variable_value(struct config_loader *l, const struct config_option *o,
                                 const char *value)
 {
-    const struct value_place place = {.variable = o};
+    const struct value_location place = {.env_option = o};
 
     if (!(o->flags & OPTION_REPEATABLE)) {
         warn_of_quotes(l, o, value);
@@ -106,8 +106,8 @@ static bool has_all_values(const struct config_option *o, const struct config *a
 
 /* Warns that a variable is ignored if the file sets its option to another value. The warning has no
  * values, because they may be secrets. */
-static void warn_if_other(struct config_loader *l, const struct config_option *o, const char *value,
-                          int line)
+static void warn_if_file_overrides(struct config_loader *l, const struct config_option *o,
+                                   const char *value, int line)
 {
     struct config_loader *trial = mem_zalloc(sizeof *trial);
     struct buf errors = BUF_INIT, why = BUF_INIT;
@@ -122,7 +122,7 @@ static void warn_if_other(struct config_loader *l, const struct config_option *o
             "the variable is ignored, because %s:%d sets another value; remove one of the two",
             l->path, line);
     }
-    load_warning(l, o, (struct value_place){.variable = o}, &why);
+    load_warning(l, o, (struct value_location){.env_option = o}, &why);
     buf_done(&why);
     buf_done(&errors);
     mem_free(trial);
@@ -130,7 +130,7 @@ static void warn_if_other(struct config_loader *l, const struct config_option *o
 
 /* Returns true if the option is node.id and its variable comes from raftctl exec, which passes it
  * to its child together with RAFTD_CLUSTER_ID. */
-static bool is_from_raftctl(const struct config_option *o)
+static bool is_id_set_by_raftctl_exec(const struct config_option *o)
 {
     /* NOLINTNEXTLINE(concurrency-mt-unsafe): nothing changes the environment */
     return o == option_find("node", "id") && getenv("RAFTD_CLUSTER_ID");
@@ -140,15 +140,16 @@ static void apply_variable(struct config_loader *l, const struct config_option *
                            const char *value)
 {
     const size_t row = (size_t)(o - option_table);
-    struct config_origin *origin = &l->config.origins[row];
+    struct config_origin *origin = &l->config.option_origins[row];
 
-    if (!l->options[row].given) {
+    if (!l->options[row].is_set_by_user) {
         load_variable_value(l, o, value);
         return;
     }
-    origin->hides_variable = !origin->is_variable;
-    if (origin->line && !origin->is_override && !l->options[row].refused && !is_from_raftctl(o)) {
-        warn_if_other(l, o, value, origin->line);
+    origin->overrides_env_variable = !origin->is_from_env;
+    if (origin->line && !origin->is_override && !l->options[row].was_value_refused &&
+        !is_id_set_by_raftctl_exec(o)) {
+        warn_if_file_overrides(l, o, value, origin->line);
     }
 }
 
@@ -161,7 +162,7 @@ static uint32_t name_distance(const char *name, const struct config_option *o)
     enum { TYPO_MAX = 2 };
     const struct config_option_info info = option_info(o);
     const char *written = name + strlen(PREFIX);
-    const char *known = info.variable + strlen(PREFIX);
+    const char *known = info.env_variable + strlen(PREFIX);
     const size_t section = strlen(o->section);
     const uint32_t distance = similar_distance(written, known);
 
@@ -175,7 +176,7 @@ static uint32_t name_distance(const char *name, const struct config_option *o)
     return is_beginning ? 1 : distance;
 }
 
-static void warn_of_name(struct config_loader *l, const char *name)
+static void warn_of_misspelt_variable(struct config_loader *l, const char *name)
 {
     const struct config_option *best = NULL;
     uint32_t best_unlikeness = UINT32_MAX;
@@ -192,7 +193,7 @@ static void warn_of_name(struct config_loader *l, const char *name)
         const size_t start = l->warnings->size;
 
         buf_printf(l->warnings, "%.100s: warning: unknown variable, ignored; did you mean %s?",
-                   name, info.variable);
+                   name, info.env_variable);
         utf8_make_printable(l->warnings->data + start, l->warnings->size - start);
         buf_put_u8(l->warnings, '\n');
     }
@@ -200,17 +201,17 @@ static void warn_of_name(struct config_loader *l, const char *name)
 
 static void read_variable(struct config_loader *l, const char *name, const char *value)
 {
-    if (*value == 0 || is_foreign(name, value)) { /* compose makes an unset ${X} empty */
+    if (*value == 0 || is_unrelated_variable(name, value)) { /* compose makes an unset ${X} empty */
         return;
     }
     for (size_t i = 0; i < OPTIONS; i++) {
         const struct config_option_info info = option_info(&option_table[i]);
-        if (strcmp(name, info.variable) == 0) {
+        if (strcmp(name, info.env_variable) == 0) {
             apply_variable(l, &option_table[i], value);
             return;
         }
     }
-    warn_of_name(l, name);
+    warn_of_misspelt_variable(l, name);
 }
 
 void load_environment(struct config_loader *l)

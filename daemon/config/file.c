@@ -29,17 +29,17 @@ enum {
 #define SPACES " \t\v\f"
 
 struct config_reader {
-    struct config_loader *load;
+    struct config_loader *loader;
     struct text_reader lines;
-    char text[LINE_BYTES_MAX + 1]; /* of the current line */
-    const char *value;             /* in `text` */
+    char line_text[LINE_BYTES_MAX + 1]; /* of the current line */
+    const char *value;                  /* in `text` */
     char section[64];
-    bool skip; /* the section is unknown or malformed: one error is enough */
+    bool is_skipping_section; /* the section is unknown or malformed: one error is enough */
 };
 
-static struct value_place current_place(const struct config_reader *r)
+static struct value_location current_line_location(const struct config_reader *r)
 {
-    return (struct value_place){.line = (int)r->lines.number};
+    return (struct value_location){.line = (int)r->lines.line_number};
 }
 
 static bool is_blank_or_comment(const char *text)
@@ -55,9 +55,9 @@ static void enter_section(struct config_reader *r, const char *text)
     const char *name = text + 1 + strspn(text + 1, BLANKS);
     size_t size = strcspn(name, "]");
 
-    r->skip = true;
+    r->is_skipping_section = true;
     if (name[size] != ']' || !is_blank_or_comment(name + size + 1)) {
-        load_error(r->load, current_place(r),
+        load_error(r->loader, current_line_location(r),
                    "malformed section \"%.60s\"; write [name], with nothing but a comment after it "
                    "(the lines up to the next section are not checked)",
                    text);
@@ -67,29 +67,31 @@ static void enter_section(struct config_reader *r, const char *text)
         size--;
     }
     (void)snprintf(r->section, sizeof r->section, "%.*s", (int)size, name);
-    if (r->load->keys) {
-        r->skip = !option_is_named(r->load->keys->section, r->section);
-        if (r->skip) {
-            load_error(r->load, current_place(r),
+    if (r->loader->custom_schema) {
+        r->is_skipping_section =
+            !option_name_matches(r->loader->custom_schema->section, r->section);
+        if (r->is_skipping_section) {
+            load_error(r->loader, current_line_location(r),
                        "unknown section [%s]; write [%s], or delete this line", r->section,
-                       r->load->keys->section);
+                       r->loader->custom_schema->section);
         }
     } else if (option_is_section(r->section)) {
-        r->skip = false;
-        if (option_is_named("node", r->section) && r->load->node_line == 0) {
-            r->load->node_line = current_place(r).line;
+        r->is_skipping_section = false;
+        if (option_name_matches("node", r->section) && r->loader->node_section_line == 0) {
+            r->loader->node_section_line = current_line_location(r).line;
         }
     } else {
         struct buf hint = BUF_INIT;
         option_suggest_section(r->section, &hint);
-        load_error(r->load, current_place(r), "unknown section [%s]%s", r->section, buf_str(&hint));
+        load_error(r->loader, current_line_location(r), "unknown section [%s]%s", r->section,
+                   buf_str(&hint));
         buf_done(&hint);
     }
 }
 
 /* Returns true if this line sets a key in a known section. It also handles section headers, and
  * reports a malformed line. */
-static bool accept_line(struct config_reader *r, const char *text)
+static bool classify_and_check_line(struct config_reader *r, const char *text)
 {
     if (is_blank_or_comment(text)) {
         return false;
@@ -97,28 +99,30 @@ static bool accept_line(struct config_reader *r, const char *text)
     const size_t key_size = strcspn(text, "=:;#");
     const char *lookalike = text_find_lookalike(text, key_size);
     if (lookalike) {
-        load_error(r->load, current_place(r), "%s", lookalike);
-        r->skip |= memchr(text, '[', key_size) != NULL;
+        load_error(r->loader, current_line_location(r), "%s", lookalike);
+        r->is_skipping_section |= memchr(text, '[', key_size) != NULL;
         return false;
     }
     if (*text == '[') {
         enter_section(r, text);
         return false;
     }
-    if (r->skip) {
+    if (r->is_skipping_section) {
         return false;
     }
-    if (r->section[0] == 0 && !r->load->keys) {
-        load_error(r->load, current_place(r),
+    if (r->section[0] == 0 && !r->loader->custom_schema) {
+        load_error(r->loader, current_line_location(r),
                    "no section yet; write [node] or another section before it");
-        r->skip = true;
+        r->is_skipping_section = true;
         return false;
     }
     if ((text[key_size] != '=' && text[key_size] != ':') || key_size == 0) {
-        const char *advice = r->load->keys ? r->load->keys->advise(text) : NULL;
+        const char *advice =
+            r->loader->custom_schema ? r->loader->custom_schema->suggest_correction(text) : NULL;
 
-        load_error(r->load, current_place(r), "expected \"key = value\", found \"%.60s\"%s%s", text,
-                   advice ? "; " : "", advice ? advice : "");
+        load_error(r->loader, current_line_location(r),
+                   "expected \"key = value\", found \"%.60s\"%s%s", text, advice ? "; " : "",
+                   advice ? advice : "");
         return false;
     }
     return true;
@@ -127,15 +131,15 @@ static bool accept_line(struct config_reader *r, const char *text)
 /* Splits the current line: keeps the value in the reader, and writes "key=" to `out` for inih. A
  * key that is cut keeps its last byte, because inih would remove blanks at its end, and the rest
  * could be a known key. */
-static void split_pair(struct config_reader *r, char *out, size_t out_size)
+static void split_key_and_value(struct config_reader *r, char *out, size_t out_size)
 {
-    char *separator = r->text + strcspn(r->text, "=:");
+    char *separator = r->line_text + strcspn(r->line_text, "=:");
     /* If a line fills the buffer, inih expects more of it. */
     const size_t most = min_u64(out_size - 3, KEY_BYTES_MAX);
 
     *separator = 0;
     r->value = load_trim(separator + 1, SPACES);
-    char *key = load_trim(r->text, SPACES);
+    char *key = load_trim(r->line_text, SPACES);
     if (strlen(key) > most) {
         key[most - 1] = key[strlen(key) - 1];
     }
@@ -155,41 +159,43 @@ static char *read_line(char *text, int text_size, void *arg)
         return NULL;
     }
     if (line.size > LINE_BYTES_MAX) {
-        load_error(r->load, current_place(r), "line of %zu bytes; shorten it to at most %d",
-                   line.size, LINE_BYTES_MAX);
+        load_error(r->loader, current_line_location(r),
+                   "line of %zu bytes; shorten it to at most %d", line.size, LINE_BYTES_MAX);
     } else {
-        memcpy(r->text, line.text, line.size);
-        r->text[line.size] = 0;
-        if (accept_line(r, r->text + strspn(r->text, BLANKS))) {
-            split_pair(r, text, (size_t)text_size);
+        memcpy(r->line_text, line.text, line.size);
+        r->line_text[line.size] = 0;
+        if (classify_and_check_line(r, r->line_text + strspn(r->line_text, BLANKS))) {
+            split_key_and_value(r, text, (size_t)text_size);
         }
     }
     return text;
 }
 
-static void take_other_key(struct config_reader *r, const struct config_keys *keys, const char *key)
+static void handle_custom_schema_key(struct config_reader *r, const struct config_file_schema *keys,
+                                     const char *key)
 {
     struct buf hint = BUF_INIT;
 
     for (uint32_t i = 0; keys->names[i]; i++) {
-        if (option_is_named(keys->names[i], key)) {
-            const char *why = keys->take(keys->arg, i, r->value, (uint32_t)r->lines.number);
+        if (option_name_matches(keys->names[i], key)) {
+            const char *why =
+                keys->on_value(keys->arg, i, r->value, (uint32_t)r->lines.line_number);
             if (why) {
-                load_error(r->load, current_place(r), "%s", why);
+                load_error(r->loader, current_line_location(r), "%s", why);
             }
             return;
         }
     }
-    if (keys->advise(key)) {
-        buf_printf(&hint, "; %s", keys->advise(key));
+    if (keys->suggest_correction(key)) {
+        buf_printf(&hint, "; %s", keys->suggest_correction(key));
     } else {
-        option_suggest_among(keys->section, keys->names, key, &hint);
+        option_suggest_similar_key(keys->section, keys->names, key, &hint);
     }
-    load_error(r->load, current_place(r), "unknown key \"%.60s\"%s", key, buf_str(&hint));
+    load_error(r->loader, current_line_location(r), "unknown key \"%.60s\"%s", key, buf_str(&hint));
     buf_done(&hint);
 }
 
-static int take_pair(void *arg, const char *section, const char *key, const char *value)
+static int handle_key_value(void *arg, const char *section, const char *key, const char *value)
 {
     struct config_reader *r = arg;
 
@@ -199,15 +205,15 @@ static int take_pair(void *arg, const char *section, const char *key, const char
         return 1;
     }
     const struct config_option *o = option_find(r->section, key);
-    if (r->load->keys) {
-        take_other_key(r, r->load->keys, key);
+    if (r->loader->custom_schema) {
+        handle_custom_schema_key(r, r->loader->custom_schema, key);
     } else if (o) {
-        load_value(r->load, o, r->value, current_place(r));
+        load_value(r->loader, o, r->value, current_line_location(r));
     } else {
         struct buf hint = BUF_INIT;
         option_suggest_key(r->section, key, &hint);
-        load_error(r->load, current_place(r), "unknown key \"%.60s\" in [%s]%s", key, r->section,
-                   buf_str(&hint));
+        load_error(r->loader, current_line_location(r), "unknown key \"%.60s\" in [%s]%s", key,
+                   r->section, buf_str(&hint));
         buf_done(&hint);
     }
     return 1;
@@ -215,24 +221,24 @@ static int take_pair(void *arg, const char *section, const char *key, const char
 
 static void parse(struct config_loader *l, const struct buf *content)
 {
-    struct config_reader r = {.load = l, .lines = text_reader_of(content)};
-    int rc = ini_parse_stream(read_line, &r, take_pair, &r);
+    struct config_reader r = {.loader = l, .lines = text_reader_for_file(content)};
+    int rc = ini_parse_stream(read_line, &r, handle_key_value, &r);
 
     if (rc) { /* every line was checked, so this is a different inih */
-        load_error(l, (struct value_place){.line = rc > 0 ? rc : 0}, "inih cannot parse it (%d)",
+        load_error(l, (struct value_location){.line = rc > 0 ? rc : 0}, "inih cannot parse it (%d)",
                    rc);
     }
 }
 
 /* Returns true if the file is valid UTF-8 text. Reports only the first error, because all other
  * lines are likely to have it too. */
-static bool is_text(struct config_loader *l, const struct buf *content)
+static bool check_file_encoding(struct config_loader *l, const struct buf *content)
 {
     uint64_t line;
-    const char *error = text_check(content, &line);
+    const char *error = text_check_encoding(content, &line);
 
     if (error) {
-        load_error(l, (struct value_place){.line = (int)line}, "%s", error);
+        load_error(l, (struct value_location){.line = (int)line}, "%s", error);
     }
     return !error;
 }
@@ -275,7 +281,7 @@ static bool is_dev_null(const struct stat *st)
  * false after reporting an error. */
 static bool read_file(struct config_loader *l, bool may_wait, struct buf *content)
 {
-    const struct value_place whole = {0};
+    const struct value_location whole = {0};
     struct stat st;
     int fd = open(l->path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
 
@@ -309,7 +315,7 @@ static bool read_file(struct config_loader *l, bool may_wait, struct buf *conten
 
 /* Returns true if nothing exists at `path`. A broken link, or a directory that this user cannot
  * search, does not count as missing. */
-bool load_is_missing(const char *path)
+bool load_is_file_missing(const char *path)
 {
     struct stat st;
 
@@ -319,13 +325,14 @@ bool load_is_missing(const char *path)
 bool load_file(struct config_loader *l, const struct config_source *source)
 {
     struct buf content = BUF_INIT;
-    const struct buf *text = source->is_piped ? &source->piped : &content;
+    const struct buf *text = source->is_piped ? &source->piped_text : &content;
 
-    l->has_no_file = source->is_missing && load_is_missing(l->path);
+    l->has_no_file = source->is_default_file_missing && load_is_file_missing(l->path);
     if (l->has_no_file) {
         return true;
     }
-    bool readable = (source->is_piped || read_file(l, false, &content)) && is_text(l, text);
+    bool readable =
+        (source->is_piped || read_file(l, false, &content)) && check_file_encoding(l, text);
     if (readable) {
         parse(l, text);
     }
@@ -333,9 +340,9 @@ bool load_file(struct config_loader *l, const struct config_source *source)
     return readable;
 }
 
-void config_read_keys(const char *path, const struct config_keys *keys, struct buf *errors)
+void config_read_keys(const char *path, const struct config_file_schema *keys, struct buf *errors)
 {
-    struct config_loader l = {.path = path, .keys = keys, .errors = errors};
+    struct config_loader l = {.path = path, .custom_schema = keys, .errors = errors};
 
     (void)load_file(&l, &(struct config_source){0});
 }
@@ -345,16 +352,16 @@ int config_source_open(struct config_source *source, const char *path, struct bu
     struct stat st;
 
     source->path = path ? path : CONFIG_DEFAULT_PATH;
-    source->is_missing = !path && load_is_missing(source->path);
+    source->is_default_file_missing = !path && load_is_file_missing(source->path);
     source->is_piped = stat(source->path, &st) == 0 && S_ISFIFO(st.st_mode);
     if (!source->is_piped) {
         return 0;
     }
     struct config_loader l = {.path = source->path, .errors = errors};
-    return read_file(&l, true, &source->piped) ? 0 : -RD_ECONFIG;
+    return read_file(&l, true, &source->piped_text) ? 0 : -RD_ECONFIG;
 }
 
 void config_source_done(struct config_source *source)
 {
-    buf_done(&source->piped);
+    buf_done(&source->piped_text);
 }

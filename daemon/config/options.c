@@ -37,7 +37,7 @@ const struct config_option option_table[OPTIONS] = {
     {"node", "open", "no",
      "yes: other hosts may reach the address in listen without mandatory TLS. Each of them can "
      "then act as a member, so a firewall has to protect the port. Needs [cluster] name.",
-     0, 0, FIELD(node_open), OPTION_YES_NO, OPTION_RELOADABLE},
+     0, 0, FIELD(allows_remote_plaintext), OPTION_YES_NO, OPTION_RELOADABLE},
     {"node", "advertise", "",
      "HOST:PORT at which the other members reach this node. Default: the value of listen. "
      "Required if listen is a wildcard (0.0.0.0 or [::]) and there are members.",
@@ -45,7 +45,7 @@ const struct config_option option_table[OPTIONS] = {
     {"node", "uri", "",
      "While this node leads, local applications get this text as the address of the leader, for "
      "example amqp://10.0.0.1:5672. raftd does not interpret it.",
-     0, 0, FIELD(uri), OPTION_TEXT, OPTION_EMPTY_OK | OPTION_RELOADABLE | OPTION_SECRET},
+     0, 0, FIELD(leader_uri), OPTION_TEXT, OPTION_EMPTY_OK | OPTION_RELOADABLE | OPTION_SECRET},
     {"node", "priority", "100",
      "If several voters can run the applications equally well, the voter with the highest "
      "priority leads. After a failure, the leadership returns to that voter when it has answered "
@@ -78,7 +78,7 @@ const struct config_option option_table[OPTIONS] = {
      "Names of the locks whose services have to be up, such as db, vip: at most 16, and the same "
      "on all nodes. If one of these services is down for 10s, the cluster is degraded, even if "
      "you have stopped the service on purpose.",
-     0, 0, FIELD(locks), OPTION_WORDS, OPTION_EMPTY_OK | OPTION_RELOADABLE},
+     0, 0, FIELD(required_locks), OPTION_WORDS, OPTION_EMPTY_OK | OPTION_RELOADABLE},
     {"cluster", "replace_voter_after", "",
      "If a voter has been silent for this time, such as 1m, it becomes a learner, and a learner "
      "that has caught up becomes a voter in its place. A voter that has stopped cleanly gets at "
@@ -129,7 +129,7 @@ const struct config_option option_table[OPTIONS] = {
     {"storage", "history_bytes", "16M",
      "Memory for the latest changes of keys. A watch that needs an older change is cancelled. A "
      "clean stop saves up to 256 MiB of these changes for the next start.",
-     KIB(4), GIB(64), FIELD(history_bytes), OPTION_SIZE, 0},
+     KIB(4), GIB(64), FIELD(key_history_bytes), OPTION_SIZE, 0},
 
     {"admin", "socket", "/run/raftd/raftd.sock",
      "Unix socket of raftctl. Its directory has to exist. If you change it, raftctl needs the "
@@ -139,7 +139,7 @@ const struct config_option option_table[OPTIONS] = {
      "Permissions of the socket, in octal. The owner needs write permission. Each local user who "
      "can open it may ask for the leader. Keys, values and changes need root, the user of the "
      "daemon, or the group below.",
-     0, 0, FIELD(admin_mode), OPTION_MODE, OPTION_ACCESS},
+     0, 0, FIELD(admin_socket_mode), OPTION_MODE, OPTION_ACCESS},
     {"admin", "group", "raftd",
      "Members of this group, a name or a number, may see data and make changes. Empty: no group. "
      "If the group is missing, raftd looks for it again every 3 s.",
@@ -184,7 +184,7 @@ const struct config_option option_table[OPTIONS] = {
     {"api", "allow", "",
      "Accounts that may use a loopback address, by name or uid, such as postgres, lavinmq: at "
      "most 16. Root, the user of the daemon and the group of [admin] may always use it.",
-     0, 0, FIELD(api_allow), OPTION_WORDS, OPTION_EMPTY_OK | OPTION_ACCESS},
+     0, 0, FIELD(api_allowed_accounts), OPTION_WORDS, OPTION_EMPTY_OK | OPTION_ACCESS},
     {"api", "advertise", "",
      "URL of this port in the list of members, which Patroni connects to. Default: the address "
      "in listen. If that address is a wildcard, the URL has the host of [node] advertise.",
@@ -201,11 +201,11 @@ const struct config_option option_table[OPTIONS] = {
      "File with one line from `raftctl new-user` for each user. Clients then need a name and a "
      "secret. The file is the same on all nodes, and must not be readable by every local user. A "
      "reload reads it again.",
-     0, 0, FIELD(api_users), OPTION_TEXT, OPTION_EMPTY_OK | OPTION_FILE | OPTION_ACCESS},
+     0, 0, FIELD(api_users_file), OPTION_TEXT, OPTION_EMPTY_OK | OPTION_FILE | OPTION_ACCESS},
     {"api", "open", "no",
      "yes: allow a TCP address without allow, users and client_ca. Each local user, and each host "
      "that reaches the address, can then read and change all keys.",
-     0, 0, FIELD(api_open), OPTION_YES_NO, OPTION_ACCESS},
+     0, 0, FIELD(api_allows_anyone), OPTION_YES_NO, OPTION_ACCESS},
     {"api", "max_streams", "32768",
      "Number of streams, campaigns and lock requests that may be open at the same time. The "
      "limits for connections and watches follow from this number: see LIMITS in raftd-api(7).",
@@ -255,7 +255,7 @@ const struct config_option option_table[OPTIONS] = {
 };
 /* clang-format on */
 
-bool option_is_named(const char *name, const char *typed)
+bool option_name_matches(const char *name, const char *typed)
 {
     while (*name && (tolower((unsigned char)*typed) == *name ||
                      (strchr("_-", *name) && *typed && strchr("_- ", *typed)))) {
@@ -268,8 +268,8 @@ bool option_is_named(const char *name, const char *typed)
 const struct config_option *option_find(const char *section, const char *key)
 {
     for (size_t i = 0; i < OPTIONS; i++) {
-        if (option_is_named(option_table[i].section, section) &&
-            option_is_named(option_table[i].key, key)) {
+        if (option_name_matches(option_table[i].section, section) &&
+            option_name_matches(option_table[i].key, key)) {
             return &option_table[i];
         }
     }
@@ -279,7 +279,7 @@ const struct config_option *option_find(const char *section, const char *key)
 bool option_is_section(const char *section)
 {
     for (size_t i = 0; i < OPTIONS; i++) {
-        if (option_is_named(option_table[i].section, section)) {
+        if (option_name_matches(option_table[i].section, section)) {
             return true;
         }
     }
@@ -336,8 +336,8 @@ void option_suggest_section(const char *section, struct buf *out)
     }
 }
 
-void option_suggest_among(const char *section, const char *const *names, const char *key,
-                          struct buf *out)
+void option_suggest_similar_key(const char *section, const char *const *names, const char *key,
+                                struct buf *out)
 {
     const char *best = most_similar_name(names, key);
 
@@ -357,16 +357,16 @@ void option_suggest_key(const char *section, const char *key, struct buf *out)
     const char *home = NULL;
 
     for (size_t i = 0, count = 0; i < OPTIONS; i++) {
-        if (option_is_named(option_table[i].section, section)) {
+        if (option_name_matches(option_table[i].section, section)) {
             names[count++] = option_table[i].key;
-        } else if (!home && option_is_named(option_table[i].key, key)) {
+        } else if (!home && option_name_matches(option_table[i].key, key)) {
             home = option_table[i].section;
         }
     }
     if (home && !most_similar_name(names, key)) {
         buf_printf(out, "; it belongs in [%s]", home);
     } else {
-        option_suggest_among(section, names, key, out);
+        option_suggest_similar_key(section, names, key, out);
     }
 }
 
@@ -382,8 +382,8 @@ struct config_option_info option_info(const struct config_option *o)
         .restricts_access = o->flags & OPTION_ACCESS,
     };
 
-    (void)snprintf(info.variable, sizeof info.variable, "RAFTD_%s_%s", o->section, o->key);
-    for (char *p = info.variable; *p; p++) {
+    (void)snprintf(info.env_variable, sizeof info.env_variable, "RAFTD_%s_%s", o->section, o->key);
+    for (char *p = info.env_variable; *p; p++) {
         *p = (char)toupper((unsigned char)*p);
     }
     return info;
@@ -399,7 +399,8 @@ void config_each_option(config_option_cb *cb, void *arg)
 
 /* Returns true if an option has the same values in both configurations, as --dump-config prints
  * them. */
-static bool is_same(const struct config_option *o, const struct config *a, const struct config *b)
+static bool has_same_option_values(const struct config_option *o, const struct config *a,
+                                   const struct config *b)
 {
     uint32_t lines = option_value_count(o, a);
     struct buf text_a = BUF_INIT;
@@ -418,18 +419,18 @@ static bool is_same(const struct config_option *o, const struct config *a, const
     return same;
 }
 
-void config_each_change(const struct config *old, const struct config *fresh, config_option_cb *cb,
-                        void *arg)
+void config_each_changed_option(const struct config *old, const struct config *fresh,
+                                config_option_cb *cb, void *arg)
 {
     for (size_t i = 0; i < OPTIONS; i++) {
-        if (!is_same(&option_table[i], old, fresh)) {
+        if (!has_same_option_values(&option_table[i], old, fresh)) {
             const struct config_option_info info = option_info(&option_table[i]);
             cb(arg, &info);
         }
     }
 }
 
-void config_take_reloadable(const struct config *fresh, struct config *in_force)
+void config_copy_reloadable(const struct config *fresh, struct config *in_force)
 {
     for (size_t i = 0; i < OPTIONS; i++) {
         const struct config_option *o = &option_table[i];

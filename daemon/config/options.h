@@ -43,10 +43,10 @@ enum {
 
 struct config_option {
     const char *section, *key;
-    const char *default_text; /* "": not set, or computed as the help says */
-    const char *help;         /* whole sentences; --dump-config wraps them */
-    uint64_t low, high;       /* limits of numbers, durations and sizes */
-    size_t offset, size;      /* of the field in struct config */
+    const char *default_text;      /* "": not set, or computed as the help says */
+    const char *help;              /* whole sentences; --dump-config wraps them */
+    uint64_t min_value, max_value; /* limits of numbers, durations and sizes */
+    size_t offset, size;           /* of the field in struct config */
     enum config_option_kind kind;
     unsigned flags;
 };
@@ -60,7 +60,7 @@ struct config_option_info option_info(const struct config_option *o);
 
 /* Returns true if `typed` is a spelling of `name`. Case does not matter, and '_', '-' and a blank
  * are alike. */
-bool option_is_named(const char *name, const char *typed);
+bool option_name_matches(const char *name, const char *typed);
 
 /* Returns the option with this section and key, or NULL. */
 const struct config_option *option_find(const char *section, const char *key);
@@ -70,12 +70,12 @@ bool option_is_section(const char *section);
  * list of names. */
 void option_suggest_section(const char *section, struct buf *out);
 void option_suggest_key(const char *section, const char *key, struct buf *out);
-void option_suggest_among(const char *section, const char *const *names, const char *key,
-                          struct buf *out);
+void option_suggest_similar_key(const char *section, const char *const *names, const char *key,
+                                struct buf *out);
 
-/* Stores a value that typed_read() has read. For a repeatable option it adds one, and "" removes
- * all before it. 0, or -RD_EINVALID with the reason and the remedy appended to `why`; then `c`
- * is unchanged. */
+/* Stores a value that typed_extract_value() has read. For a repeatable option it adds one, and ""
+ * removes all before it. 0, or -RD_EINVALID with the reason and the remedy appended to `why`; then
+ * `c` is unchanged. */
 int option_set(const struct config_option *o, const char *value, struct config *c, struct buf *why);
 
 /* option_value_count() returns the number of an option's values (0 only for an empty repeatable

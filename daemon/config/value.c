@@ -16,12 +16,12 @@
 #include "base/utf8.h"
 #include "config/options.h"
 
-static void *field_of(const struct config_option *o, struct config *c)
+static void *mutable_option_field(const struct config_option *o, struct config *c)
 {
     return (char *)c + o->offset;
 }
 
-static const void *field_in(const struct config_option *o, const struct config *c)
+static const void *const_option_field(const struct config_option *o, const struct config *c)
 {
     return (const char *)c + o->offset;
 }
@@ -74,7 +74,7 @@ static int parse_address(const char *value, struct host_port *out, struct buf *w
 
 /* Parses an address that other nodes dial into its canonical text. Returns 0, or -RD_EINVALID with
  * a reason, also for a wildcard. */
-static int parse_dialled(const char *value, char text[UNITS_ADDRESS_SIZE], struct buf *why)
+static int parse_dialable_address(const char *value, char text[UNITS_ADDRESS_SIZE], struct buf *why)
 {
     struct host_port address;
 
@@ -96,14 +96,14 @@ static int set_advertise(const char *value, struct config *c, struct buf *why)
 {
     char text[UNITS_ADDRESS_SIZE] = "";
 
-    if (*value && parse_dialled(value, text, why)) {
+    if (*value && parse_dialable_address(value, text, why)) {
         return -RD_EINVALID;
     }
     memcpy(c->advertise, text, sizeof text);
     return 0;
 }
 
-static int set_member(const char *value, struct config *c, struct buf *why)
+static int add_founding_member(const char *value, struct config *c, struct buf *why)
 {
     const char *at = strchr(value, '@');
     char number[16] = "";
@@ -131,7 +131,7 @@ static int set_member(const char *value, struct config *c, struct buf *why)
             CONFIG_FOUNDERS_MAX);
     }
     char text[UNITS_ADDRESS_SIZE] = "";
-    if (parse_dialled(at + 1, text, why)) {
+    if (parse_dialable_address(at + 1, text, why)) {
         return -RD_EINVALID;
     }
     c->members[c->members_count].id = (uint32_t)id;
@@ -170,7 +170,7 @@ static int parse_listen(const char *value, char text[UNITS_ADDRESS_SIZE], struct
 
 /* Returns the path of a control group without the mount point, or the "0::" of
  * /proc/self/cgroup. */
-static const char *below_mount(const char *value)
+static const char *strip_cgroup_mount_prefix(const char *value)
 {
     static const char *const starts[] = {"/sys/fs/cgroup/unified", "/sys/fs/cgroup", "0::"};
 
@@ -188,7 +188,7 @@ static const char *below_mount(const char *value)
  * "/system.slice/lavinmq.service". Returns 0, or -RD_EINVALID with a reason. */
 static int parse_cgroup(const char *value, char text[UNITS_ADDRESS_SIZE], struct buf *why)
 {
-    const char *path = below_mount(value);
+    const char *path = strip_cgroup_mount_prefix(value);
     struct buf whole = BUF_INIT;
 
     if (!strchr(value, '/') && (strstr(value, ".service") || strstr(value, ".scope"))) {
@@ -196,7 +196,7 @@ static int parse_cgroup(const char *value, char text[UNITS_ADDRESS_SIZE], struct
             why, -RD_EINVALID,
             "\"%.100s\" is a unit, not its control group; write what `systemctl show -P "
             "ControlGroup %s` prints, such as /system.slice/%.100s",
-            value, shell_operand(value).text, value);
+            value, shell_quote_operand(value).text, value);
     }
     if (strcasestr(value, "patroni")) {
         return buf_fail(why, -RD_EINVALID,
@@ -222,10 +222,10 @@ static int parse_cgroup(const char *value, char text[UNITS_ADDRESS_SIZE], struct
     return is_valid ? 0 : -RD_EINVALID;
 }
 
-static int set_list(const struct config_option *o, const char *value, struct config *c,
-                    struct buf *why)
+static int add_list_item(const struct config_option *o, const char *value, struct config *c,
+                         struct buf *why)
 {
-    struct config_list *list = field_of(o, c);
+    struct config_list *list = mutable_option_field(o, c);
     bool is_group = o->kind == OPTION_CGROUP;
     bool is_unix = o->kind == OPTION_HTTP && strncmp(value, "unix:", strlen("unix:")) == 0;
     char text[UNITS_ADDRESS_SIZE] = "";
@@ -266,7 +266,7 @@ static int add_name(const struct config_option *o, struct application_list *list
         return buf_fail(why, -RD_EINVALID, "a name has %d bytes; write one of 1 to %d", size,
                         APPLICATION_NAME_SIZE - 1);
     }
-    if (o->kind == OPTION_NAMES && !application_is_name(name, (size_t)size)) {
+    if (o->kind == OPTION_NAMES && !application_name_is_valid(name, (size_t)size)) {
         return buf_fail(why, -RD_EINVALID, "\"%.*s\" is not a name; " APPLICATION_NAME_RULE, size,
                         name);
     }
@@ -292,7 +292,7 @@ static int add_name(const struct config_option *o, struct application_list *list
 static int set_names(const struct config_option *o, const char *value, struct config *c,
                      struct buf *why)
 {
-    struct application_list list = {.is_set = *value != 0};
+    struct application_list list = {.is_configured = *value != 0};
 
     for (const char *p = strcasecmp(value, "none") == 0 ? "" : value; *p; p += strspn(p, ", ")) {
         const size_t size = strcspn(p, ", ");
@@ -308,7 +308,7 @@ static int set_names(const struct config_option *o, const char *value, struct co
 
 static void print_names(const struct application_list *list, struct buf *out)
 {
-    buf_put_str(out, list->is_set && !list->count ? "none" : "");
+    buf_put_str(out, list->is_configured && !list->count ? "none" : "");
     for (uint32_t i = 0; i < list->count; i++) {
         buf_printf(out, "%s%s", i ? ", " : "", list->names[i]);
     }
@@ -323,8 +323,8 @@ static int set_text(const struct config_option *o, const char *value, struct con
         return buf_fail(why, -RD_EINVALID, "is %zu bytes long; shorten it to at most %zu", size,
                         o->size - 1);
     }
-    memset(field_of(o, c), 0, o->size);
-    memcpy(field_of(o, c), value, size);
+    memset(mutable_option_field(o, c), 0, o->size);
+    memcpy(mutable_option_field(o, c), value, size);
     return 0;
 }
 
@@ -354,7 +354,7 @@ static int set_number(const struct config_option *o, const char *value, struct c
     uint64_t number = 0;
 
     if (*value == 0) { /* OPTION_EMPTY_OK: 0 means that it is not set */
-        memcpy(field_of(o, c), &number, sizeof number);
+        memcpy(mutable_option_field(o, c), &number, sizeof number);
         return 0;
     }
     const int code = o->kind == OPTION_DURATION ? units_parse_duration(value, &number)
@@ -364,20 +364,21 @@ static int set_number(const struct config_option *o, const char *value, struct c
     if (code) {
         return buf_fail(why, -RD_EINVALID, "\"%.300s\" is not a %s", value, expected[o->kind]);
     }
-    if (number < o->low || number > o->high) {
+    if (number < o->min_value || number > o->max_value) {
         return buf_fail(why, -RD_EINVALID, "%s is out of range; write a value from %s to %s", value,
-                        number_text(o->kind, o->low).text, number_text(o->kind, o->high).text);
+                        number_text(o->kind, o->min_value).text,
+                        number_text(o->kind, o->max_value).text);
     }
     if (o->kind == OPTION_ID) {
         uint32_t id = (uint32_t)number;
-        memcpy(field_of(o, c), &id, sizeof id);
+        memcpy(mutable_option_field(o, c), &id, sizeof id);
     } else {
-        memcpy(field_of(o, c), &number, sizeof number);
+        memcpy(mutable_option_field(o, c), &number, sizeof number);
     }
     return 0;
 }
 
-static int set_mode(const char *value, struct config *c, struct buf *why)
+static int set_admin_socket_mode(const char *value, struct config *c, struct buf *why)
 {
     size_t digits = strspn(value, "01234567");
     uint32_t mode = (uint32_t)strtoul(value, NULL, 8);
@@ -394,11 +395,11 @@ static int set_mode(const char *value, struct config *c, struct buf *why)
                         "permissions such as 0660, and in YAML put them in quotes",
                         value);
     }
-    c->admin_mode = mode;
+    c->admin_socket_mode = mode;
     return 0;
 }
 
-static int set_format(const char *value, struct config *c, struct buf *why)
+static int set_log_format(const char *value, struct config *c, struct buf *why)
 {
     bool json = strcasecmp(value, "json") == 0;
 
@@ -410,7 +411,7 @@ static int set_format(const char *value, struct config *c, struct buf *why)
 }
 
 /* Refuses characters that would not survive --dump-config and reading it again. */
-static int check_writable(const char *value, struct buf *why)
+static int check_printable_utf8(const char *value, struct buf *why)
 {
     if (!utf8_is_valid(value, strlen(value))) {
         return buf_fail(why, -RD_EINVALID, "is not UTF-8; write it in that encoding");
@@ -433,7 +434,7 @@ int option_set(const struct config_option *o, const char *value, struct config *
         }
         return -RD_EINVALID;
     }
-    if (check_writable(value, why)) {
+    if (check_printable_utf8(value, why)) {
         return -RD_EINVALID;
     }
     switch (o->kind) {
@@ -443,7 +444,7 @@ int option_set(const struct config_option *o, const char *value, struct config *
     case OPTION_SIZE:
         return set_number(o, value, c, why);
     case OPTION_MODE:
-        return set_mode(value, c, why);
+        return set_admin_socket_mode(value, c, why);
     case OPTION_TEXT:
         return o->flags & OPTION_SECRET && password_is_in(value)
                    ? buf_fail(why, -RD_EINVALID, PASSWORD_REFUSAL)
@@ -453,11 +454,11 @@ int option_set(const struct config_option *o, const char *value, struct config *
     case OPTION_ADVERTISE:
         return set_advertise(value, c, why);
     case OPTION_MEMBER:
-        return set_member(value, c, why);
+        return add_founding_member(value, c, why);
     case OPTION_HTTP:
     case OPTION_DNS:
     case OPTION_CGROUP:
-        return set_list(o, value, c, why);
+        return add_list_item(o, value, c, why);
     case OPTION_NAMES:
     case OPTION_WORDS:
         return set_names(o, value, c, why);
@@ -469,11 +470,11 @@ int option_set(const struct config_option *o, const char *value, struct config *
                          "\"%.300s\" is not a level; write error, warning, notice, info or debug",
                          value);
     case OPTION_FORMAT:
-        return set_format(value, c, why);
+        return set_log_format(value, c, why);
     case OPTION_YES_NO:
         break;
     }
-    return units_parse_yes_no(value, field_of(o, c))
+    return units_parse_yes_no(value, mutable_option_field(o, c))
                ? buf_fail(why, -RD_EINVALID, "\"%.300s\" is neither; write yes or no", value)
                : 0;
 }
@@ -483,7 +484,9 @@ uint32_t option_value_count(const struct config_option *o, const struct config *
     if (o->kind == OPTION_MEMBER) {
         return c->members_count;
     }
-    return o->flags & OPTION_REPEATABLE ? ((const struct config_list *)field_in(o, c))->count : 1;
+    return o->flags & OPTION_REPEATABLE
+               ? ((const struct config_list *)const_option_field(o, c))->count
+               : 1;
 }
 
 void option_print(const struct config_option *o, const struct config *c, uint32_t nth,
@@ -498,16 +501,17 @@ void option_print(const struct config_option *o, const struct config *c, uint32_
     case OPTION_COUNT:
     case OPTION_DURATION:
     case OPTION_SIZE:
-        if (*(const uint64_t *)field_in(o, c) || !(o->flags & OPTION_EMPTY_OK)) {
-            buf_put_str(out, number_text(o->kind, *(const uint64_t *)field_in(o, c)).text);
+        if (*(const uint64_t *)const_option_field(o, c) || !(o->flags & OPTION_EMPTY_OK)) {
+            buf_put_str(out,
+                        number_text(o->kind, *(const uint64_t *)const_option_field(o, c)).text);
         }
         break;
     case OPTION_MODE:
-        buf_printf(out, "%04o", (unsigned)c->admin_mode);
+        buf_printf(out, "%04o", (unsigned)c->admin_socket_mode);
         break;
     case OPTION_TEXT:
     case OPTION_ADVERTISE:
-        buf_put_str(out, field_in(o, c));
+        buf_put_str(out, const_option_field(o, c));
         break;
     case OPTION_LISTEN:
         config_address_text(&c->listen, address);
@@ -519,7 +523,7 @@ void option_print(const struct config_option *o, const struct config *c, uint32_
     case OPTION_HTTP:
     case OPTION_DNS:
     case OPTION_CGROUP:
-        buf_put_str(out, ((const struct config_list *)field_in(o, c))->items[nth]);
+        buf_put_str(out, ((const struct config_list *)const_option_field(o, c))->items[nth]);
         break;
     case OPTION_NAMES:
     case OPTION_WORDS:
@@ -532,7 +536,7 @@ void option_print(const struct config_option *o, const struct config *c, uint32_
         buf_put_str(out, c->log_format == LOG_FORMAT_JSON ? "json" : "text");
         break;
     case OPTION_YES_NO:
-        buf_put_str(out, *(const bool *)field_in(o, c) ? "yes" : "no");
+        buf_put_str(out, *(const bool *)const_option_field(o, c) ? "yes" : "no");
         break;
     }
 }

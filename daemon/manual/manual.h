@@ -13,16 +13,16 @@
 
 #include "base/buf.h"
 
-struct template_list {
+struct template_list_generator {
     const char *name; /* NULL ends the table */
     /* `word` follows the name, or is "". Returns 0, or -1 if `word` is unknown */
-    int (*put)(const char *word, struct buf *out);
+    int (*generate)(const char *word, struct buf *out);
 };
 
 /* Expands a template to stdout, and returns the exit status for main(). argv has the template's
  * path, and then NAME=VALUE for each "@NAME@". Returns 1, with the reason on stderr, if a list or a
  * file is missing. */
-int template_main(int argc, char *const *argv, const struct template_list *lists);
+int template_main(int argc, char *const *argv, const struct template_list_generator *lists);
 
 /* ---- roff.c: appends sentences of the tables as mdoc text ---- */
 
@@ -32,7 +32,7 @@ int template_main(int argc, char *const *argv, const struct template_list *lists
 void roff_put_text(struct buf *out, const char *text);
 
 /* Appends text as a literal mdoc display, which keeps its line breaks. */
-void roff_put_display(struct buf *out, const char *text);
+void roff_put_literal_block(struct buf *out, const char *text);
 
 /* Appends one word, escaped for use as the argument of an mdoc macro. */
 void roff_put_word(struct buf *out, const char *word);
@@ -54,7 +54,7 @@ int completions_fish(const char *which, struct buf *out);
  * /v1/openapi.json has the same facts. `word` is the port, "api" or "http"; another word gives
  * -1. */
 int operations_put_paths(const char *word, struct buf *out);
-int operations_put_answers(const char *word, struct buf *out);
+int operations_put_schemas(const char *word, struct buf *out);
 int operations_put_errors(const char *word, struct buf *out);
 
 /* problems.c: these append the table of core/health/problem_codes.h, for a manual page and for
@@ -65,6 +65,6 @@ int problems_put_markdown(const char *word, struct buf *out);
 /* markdown.c: appends the sections, paragraphs and fenced commands of a page of docs/ as mdoc,
  * without its title. So the manual has the commands that the tests run. Returns 0, or -1 if the
  * file cannot be read. */
-int markdown_put(const char *path, struct buf *out);
+int markdown_to_mdoc(const char *path, struct buf *out);
 
 #endif

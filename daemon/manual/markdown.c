@@ -3,30 +3,30 @@
 #include <stdio.h>
 #include <string.h>
 
-struct page {
+struct markdown_converter {
     struct buf *out;
-    struct buf text; /* the current paragraph or fenced block, so far */
-    bool is_fenced;
-    bool needs_break; /* the section already has a block */
+    struct buf block_text; /* the current paragraph or fenced block, so far */
+    bool in_code_block;
+    bool needs_paragraph_break; /* the section already has a block */
 };
 
-static void end_block(struct page *p)
+static void flush_block(struct markdown_converter *p)
 {
-    if (p->text.size) {
-        buf_put_str(p->out, p->needs_break ? ".Pp\n" : "");
-        if (p->is_fenced) {
-            roff_put_display(p->out, buf_str(&p->text));
+    if (p->block_text.size) {
+        buf_put_str(p->out, p->needs_paragraph_break ? ".Pp\n" : "");
+        if (p->in_code_block) {
+            roff_put_literal_block(p->out, buf_str(&p->block_text));
         } else {
-            roff_put_text(p->out, buf_str(&p->text));
+            roff_put_text(p->out, buf_str(&p->block_text));
         }
-        p->text.size = 0;
-        p->needs_break = true;
+        p->block_text.size = 0;
+        p->needs_paragraph_break = true;
     }
 }
 
 /* Appends a line of Markdown without the markers for bold, and with each link reduced to its
  * text. */
-static void put_plain(struct buf *out, const char *line)
+static void put_without_markup(struct buf *out, const char *line)
 {
     while (*line) {
         if (strncmp(line, "**", 2) == 0) {
@@ -42,28 +42,28 @@ static void put_plain(struct buf *out, const char *line)
     }
 }
 
-static void take_line(struct page *p, const char *line)
+static void convert_line(struct markdown_converter *p, const char *line)
 {
     if (strncmp(line, "```", 3) == 0) {
-        end_block(p);
-        p->is_fenced = !p->is_fenced;
-    } else if (p->is_fenced) {
-        buf_printf(&p->text, "%s\n", line);
+        flush_block(p);
+        p->in_code_block = !p->in_code_block;
+    } else if (p->in_code_block) {
+        buf_printf(&p->block_text, "%s\n", line);
     } else if (strncmp(line, "## ", 3) == 0) {
-        end_block(p);
+        flush_block(p);
         buf_printf(p->out, ".Ss %s\n", line + 3);
-        p->needs_break = false;
+        p->needs_paragraph_break = false;
     } else if (line[0] == 0) {
-        end_block(p);
+        flush_block(p);
     } else if (line[0] != '#') {
-        buf_put_str(&p->text, p->text.size ? " " : "");
-        put_plain(&p->text, line);
+        buf_put_str(&p->block_text, p->block_text.size ? " " : "");
+        put_without_markup(&p->block_text, line);
     }
 }
 
-int markdown_put(const char *path, struct buf *out)
+int markdown_to_mdoc(const char *path, struct buf *out)
 {
-    struct page p = {.out = out};
+    struct markdown_converter p = {.out = out};
     FILE *in = fopen(path, "re");
     char line[1024];
 
@@ -72,10 +72,10 @@ int markdown_put(const char *path, struct buf *out)
     }
     while (fgets(line, sizeof line, in)) {
         line[strcspn(line, "\n")] = 0;
-        take_line(&p, line);
+        convert_line(&p, line);
     }
-    end_block(&p);
-    buf_done(&p.text);
+    flush_block(&p);
+    buf_done(&p.block_text);
     (void)fclose(in);
     return 0;
 }

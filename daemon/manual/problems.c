@@ -2,7 +2,7 @@
 #include "manual/manual.h"
 
 /* Appends the severity of a problem, such as "critical after 10 s". */
-static void put_severity(const struct problem_row *row, struct buf *out)
+static void put_severity(const struct problem_definition *row, struct buf *out)
 {
     const bool waits = row->severity == SEVERITY_CRITICAL || !(row->flags & PROBLEM_DEGRADES);
 
@@ -18,8 +18,9 @@ int problems_put_roff(const char *word, struct buf *out)
     struct buf advice = BUF_INIT;
 
     buf_put_str(out, ".Bl -tag -width Ds\n");
-    for (const struct problem_row *r = problem_table; r < problem_table + PROBLEM_CODE_COUNT; r++) {
-        buf_printf(out, ".It Cm %s Pq ", r->word);
+    for (const struct problem_definition *r = problem_table; r < problem_table + PROBLEM_CODE_COUNT;
+         r++) {
+        buf_printf(out, ".It Cm %s Pq ", r->code_name);
         put_severity(r, out);
         buf_put_u8(out, '\n');
         roff_put_text(out, r->meaning);
@@ -35,8 +36,9 @@ int problems_put_roff(const char *word, struct buf *out)
 int problems_put_markdown(const char *word, struct buf *out)
 {
     buf_put_str(out, "| problem | severity | meaning | what to do |\n|---|---|---|---|\n");
-    for (const struct problem_row *r = problem_table; r < problem_table + PROBLEM_CODE_COUNT; r++) {
-        buf_printf(out, "| `%s` | ", r->word);
+    for (const struct problem_definition *r = problem_table; r < problem_table + PROBLEM_CODE_COUNT;
+         r++) {
+        buf_printf(out, "| `%s` | ", r->code_name);
         put_severity(r, out);
         buf_printf(out, " | %s | ", r->meaning);
         problem_put_advice(r->advice, NULL, out);

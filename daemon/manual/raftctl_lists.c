@@ -26,20 +26,20 @@ static void put_args(struct buf *out, const char *args)
 static void put_option(struct buf *out, const struct option *o, const char *help, bool required)
 {
     buf_put_str(out, ".It ");
-    if (o->letter) {
-        buf_printf(out, "Fl %c , ", o->letter);
+    if (o->short_letter) {
+        buf_printf(out, "Fl %c , ", o->short_letter);
     }
     buf_printf(out, "Fl \\-%s", o->name);
-    if (o->value) {
+    if (o->placeholder) {
         buf_put_str(out, " Ar ");
-        roff_put_word(out, o->value);
+        roff_put_word(out, o->placeholder);
     }
     buf_put_u8(out, '\n');
     roff_put_text(out, required ? "Required:" : "");
     roff_put_text(out, help);
 }
 
-static void put_terms(struct buf *out, const struct help_term *terms)
+static void put_term_definitions(struct buf *out, const struct help_term *terms)
 {
     buf_put_str(out, ".Pp\n.Bl -tag -width Ds -compact\n");
     for (const struct help_term *t = terms; t->word; t++) {
@@ -54,20 +54,20 @@ static void put_terms(struct buf *out, const struct help_term *terms)
 static void put_command(struct buf *out, const struct command *c)
 {
     buf_printf(out, ".It Ic %s", c->name);
-    put_args(out, c->args);
+    put_args(out, c->args_usage);
     buf_printf(out, "\n%c", c->help[0] - 'a' + 'A');
     roff_put_text(out, c->help + 1);
     buf_put_str(out, ".Pp\n");
-    roff_put_display(out, c->examples);
+    roff_put_literal_block(out, c->examples);
     buf_put_str(out, ".Pp\n");
     roff_put_text(out, c->details);
-    if (c->terms) {
-        put_terms(out, c->terms);
+    if (c->help_terms) {
+        put_term_definitions(out, c->help_terms);
     }
     if (c->options[0] != OPT_END) {
         buf_put_str(out, ".Bl -tag -width Ds\n");
         for (const enum option_id *o = c->options; *o != OPT_END; o++) {
-            put_option(out, &ctl_options[*o], options_help(c, *o), command_requires(c, *o));
+            put_option(out, &ctl_options[*o], options_help(c, *o), command_requires_option(c, *o));
         }
         buf_put_str(out, ".El\n");
     }
@@ -84,12 +84,12 @@ static int put_commands(const char *word, struct buf *out)
 }
 
 /* Appends the names of the commands that only privileged users may run. */
-static int put_restricted(const char *word, struct buf *out)
+static int put_privileged_commands(const char *word, struct buf *out)
 {
     const char *before = ".Ic ";
 
     for (const struct command *c = command_table; c->name; c++) {
-        if (c->needs == NEEDS_OPERATOR) {
+        if (c->permission == NEEDS_OPERATOR) {
             buf_printf(out, "%s%s", before, c->name);
             before = " ,\n.Ic ";
         }
@@ -100,7 +100,7 @@ static int put_restricted(const char *word, struct buf *out)
 
 /* Appends a list item with the name and summary of the command `word`, for another manual page.
  * Returns -1 if there is no such command. */
-static int put_one(const char *word, struct buf *out)
+static int put_command_list_item(const char *word, struct buf *out)
 {
     const struct command *c = command_find(command_table, word);
 
@@ -112,7 +112,7 @@ static int put_one(const char *word, struct buf *out)
     return 0;
 }
 
-static int put_globals(const char *word, struct buf *out)
+static int put_global_options(const char *word, struct buf *out)
 {
     buf_put_str(out, ".Bl -tag -width Ds\n");
     for (uint32_t i = 0; i < OPT_GLOBALS; i++) {
@@ -124,7 +124,7 @@ static int put_globals(const char *word, struct buf *out)
 
 /* Appends the list of the error codes that users can see: those that raftd sends, and errors of the
  * system. */
-static int put_errors(const char *word, struct buf *out)
+static int put_error_codes(const char *word, struct buf *out)
 {
 #define CODE(symbol, value, name, status, text) -(value),
     static const int codes[] = {RD_ERRORS(CODE) - EIO};
@@ -137,7 +137,7 @@ static int put_errors(const char *word, struct buf *out)
         char line[128];
         if (codes[i] > -RD_EUSAGE) {
             (void)snprintf(line, sizeof line, "%c%s (exit status %d).", text[0] - 'a' + 'A',
-                           text + 1, err_exit_ctl(codes[i]));
+                           text + 1, err_raftctl_exit_status(codes[i]));
             buf_printf(out, ".It Li %s\n", err_name(codes[i]));
             roff_put_text(out, line);
         }
@@ -148,12 +148,12 @@ static int put_errors(const char *word, struct buf *out)
 
 int main(int argc, char **argv)
 {
-    static const struct template_list lists[] = {
-        {"commands", put_commands}, {"restricted", put_restricted},
-        {"command", put_one},       {"globals", put_globals},
-        {"errors", put_errors},     {"markdown", markdown_put},
-        {"bash", completions_bash}, {"zsh", completions_zsh},
-        {"fish", completions_fish}, {0}};
+    static const struct template_list_generator lists[] = {
+        {"commands", put_commands},         {"restricted", put_privileged_commands},
+        {"command", put_command_list_item}, {"globals", put_global_options},
+        {"errors", put_error_codes},        {"markdown", markdown_to_mdoc},
+        {"bash", completions_bash},         {"zsh", completions_zsh},
+        {"fish", completions_fish},         {0}};
 
     return template_main(argc, argv, lists);
 }

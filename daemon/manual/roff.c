@@ -4,13 +4,13 @@
 
 enum { COLUMNS = 74 }; /* a word that is escaped takes a few more */
 
-struct roff {
+struct roff_writer {
     struct buf *out;
     size_t column;
     bool in_quotes;
 };
 
-static void put_character(struct roff *r, char c)
+static void put_escaped_character(struct roff_writer *r, char c)
 {
     static const char special[] = "\\~^";
     static const char *const escapes[] = {"\\e", "\\(ti", "\\(ha"};
@@ -26,7 +26,7 @@ static void put_character(struct roff *r, char c)
     }
 }
 
-static void put_word(struct roff *r, const char *word, size_t size)
+static void put_word(struct roff_writer *r, const char *word, size_t size)
 {
     size_t before = r->out->size;
 
@@ -38,12 +38,12 @@ static void put_word(struct roff *r, const char *word, size_t size)
         if (word[i] == '-' && ((i == 0 && size > 1) || (i == 1 && word[0] == '-'))) {
             buf_put_u8(r->out, '\\');
         }
-        put_character(r, word[i]);
+        put_escaped_character(r, word[i]);
     }
     r->column += r->out->size - before;
 }
 
-static void end_line(struct roff *r)
+static void end_line(struct roff_writer *r)
 {
     if (r->column) {
         buf_put_u8(r->out, '\n');
@@ -61,7 +61,7 @@ static bool ends_sentence(const char *word, size_t size)
 
 void roff_put_text(struct buf *out, const char *text)
 {
-    struct roff r = {.out = out};
+    struct roff_writer r = {.out = out};
 
     while (*text) {
         size_t size = strcspn(text, " \n");
@@ -86,9 +86,9 @@ void roff_put_text(struct buf *out, const char *text)
     end_line(&r);
 }
 
-void roff_put_display(struct buf *out, const char *text)
+void roff_put_literal_block(struct buf *out, const char *text)
 {
-    struct roff r = {.out = out};
+    struct roff_writer r = {.out = out};
 
     buf_put_str(out, ".Bd -literal -offset indent -compact\n");
     while (*text) {
@@ -103,13 +103,13 @@ void roff_put_display(struct buf *out, const char *text)
 
 void roff_put_word(struct buf *out, const char *word)
 {
-    struct roff r = {.out = out};
+    struct roff_writer r = {.out = out};
 
     /* Two or three letters may be the name of a macro. */
     if (strlen(word) <= 3) {
         buf_put_str(out, "\\&");
     }
     for (; *word; word++) {
-        put_character(&r, *word);
+        put_escaped_character(&r, *word);
     }
 }

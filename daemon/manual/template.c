@@ -5,38 +5,38 @@
 
 struct template {
     const char *path;
-    unsigned line;
-    int names_count;
-    char *const *names; /* NAME=VALUE */
-    const struct template_list *lists;
+    unsigned line_number;
+    int variables_count;
+    char *const *variables; /* NAME=VALUE */
+    const struct template_list_generator *list_generators;
 };
 
-static int complain(const struct template *t, const char *what, const char *name)
+static int print_template_error(const struct template *t, const char *what, const char *name)
 {
-    (void)fprintf(stderr, "%s:%u: %s %s\n", t->path, t->line, what, name);
+    (void)fprintf(stderr, "%s:%u: %s %s\n", t->path, t->line_number, what, name);
     return -1;
 }
 
 /* Returns the value of the name in the first `size` bytes of `text`, or NULL if it is not
  * defined. */
-static const char *value_of(const struct template *t, const char *text, size_t size)
+static const char *find_variable_value(const struct template *t, const char *text, size_t size)
 {
-    for (int i = 0; i < t->names_count; i++) {
-        if (strncmp(t->names[i], text, size) == 0 && t->names[i][size] == '=') {
-            return t->names[i] + size + 1;
+    for (int i = 0; i < t->variables_count; i++) {
+        if (strncmp(t->variables[i], text, size) == 0 && t->variables[i][size] == '=') {
+            return t->variables[i] + size + 1;
         }
     }
     return NULL;
 }
 
-static void put_text(const struct template *t, const char *text, struct buf *out)
+static void substitute_variables(const struct template *t, const char *text, struct buf *out)
 {
     while (*text) {
         size_t plain = strcspn(text, "@");
         buf_put(out, text, plain);
         text += plain;
         size_t size = *text ? strcspn(text + 1, "@") : 0;
-        const char *value = *text && text[1 + size] ? value_of(t, text + 1, size) : NULL;
+        const char *value = *text && text[1 + size] ? find_variable_value(t, text + 1, size) : NULL;
         if (value) {
             buf_put_str(out, value);
             text += size + 2;
@@ -48,14 +48,14 @@ static void put_text(const struct template *t, const char *text, struct buf *out
 
 /* Expands a line of the form "@name word@", of which `tag` is the part after the first '@'. Returns
  * 0, or -1 after printing an error. */
-static int put_list(const struct template *t, char *tag, struct buf *out)
+static int expand_list_directive(const struct template *t, char *tag, struct buf *out)
 {
-    const struct template_list *l = t->lists;
+    const struct template_list_generator *l = t->list_generators;
     struct buf full = BUF_INIT;
     size_t size = strlen(tag);
 
     if (size == 0 || tag[size - 1] != '@') {
-        return complain(t, "a list ends with @:", tag);
+        return print_template_error(t, "a list ends with @:", tag);
     }
     tag[size - 1] = 0;
     char *word = tag + strcspn(tag, " ");
@@ -64,40 +64,40 @@ static int put_list(const struct template *t, char *tag, struct buf *out)
         l++;
     }
     if (!l->name) {
-        return complain(t, "there is no list", tag);
+        return print_template_error(t, "there is no list", tag);
     }
-    put_text(t, word, &full);
-    int code = l->put(buf_str(&full), out);
+    substitute_variables(t, word, &full);
+    int code = l->generate(buf_str(&full), out);
     buf_done(&full);
-    return code ? complain(t, "there is nothing of the name", word) : 0;
+    return code ? print_template_error(t, "there is nothing of the name", word) : 0;
 }
 
-int template_main(int argc, char *const *argv, const struct template_list *lists)
+int template_main(int argc, char *const *argv, const struct template_list_generator *lists)
 {
-    struct template t = {.path = argc > 1 ? argv[1] : "", .lists = lists};
+    struct template t = {.path = argc > 1 ? argv[1] : "", .list_generators = lists};
     struct buf out = BUF_INIT;
     FILE *in = fopen(t.path, "re");
     char line[1024];
     int code = 0;
 
     if (!in) {
-        return complain(&t, "cannot be read:", "the template"), 1;
+        return print_template_error(&t, "cannot be read:", "the template"), 1;
     }
-    t.names = argv + 2;
-    t.names_count = argc - 2;
+    t.variables = argv + 2;
+    t.variables_count = argc - 2;
     while (code == 0 && fgets(line, sizeof line, in)) {
-        t.line++;
+        t.line_number++;
         line[strcspn(line, "\n")] = 0;
         if (line[0] == '@') {
-            code = put_list(&t, line + 1, &out);
+            code = expand_list_directive(&t, line + 1, &out);
         } else {
-            put_text(&t, line, &out);
+            substitute_variables(&t, line, &out);
             buf_put_u8(&out, '\n');
         }
     }
     (void)fclose(in);
     if (code == 0 && (fwrite(out.data, 1, out.size, stdout) != out.size || fflush(stdout))) {
-        code = complain(&t, "cannot write", "the output");
+        code = print_template_error(&t, "cannot write", "the output");
     }
     buf_done(&out);
     return code ? 1 : 0;

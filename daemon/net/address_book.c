@@ -12,7 +12,7 @@ enum { ENCODING = 1 }; /* the start value of the CRC, so that another encoding d
 
 struct address_row {
     struct host_port name;
-    struct address_list list;
+    struct address_list addresses;
 };
 
 void address_book_done(struct address_book *book)
@@ -22,7 +22,7 @@ void address_book_done(struct address_book *book)
 }
 
 /* Returns the index of the row for `name`, or the number of rows if there is none. */
-static uint32_t find(const struct address_book *book, const struct host_port *name)
+static uint32_t find_row_index(const struct address_book *book, const struct host_port *name)
 {
     uint32_t i = 0;
 
@@ -35,9 +35,9 @@ static uint32_t find(const struct address_book *book, const struct host_port *na
 
 struct address_list address_book_get(const struct address_book *book, const struct host_port *name)
 {
-    const uint32_t i = book ? find(book, name) : 0;
+    const uint32_t i = book ? find_row_index(book, name) : 0;
 
-    return book && i < book->count ? book->rows[i].list : (struct address_list){0};
+    return book && i < book->count ? book->rows[i].addresses : (struct address_list){0};
 }
 
 static bool has_same_items(const struct address_list *a, const struct address_list *b)
@@ -50,7 +50,7 @@ static bool has_same_items(const struct address_list *a, const struct address_li
     return is_same;
 }
 
-static void drop(struct address_book *book, uint32_t i)
+static void remove_row(struct address_book *book, uint32_t i)
 {
     book->count--;
     memmove(&book->rows[i], &book->rows[i + 1], (book->count - i) * sizeof *book->rows);
@@ -63,19 +63,20 @@ void address_book_put(struct address_book *book, const struct host_port *name,
         address_list_resolve(&(struct address_list){0}, name->host, 0, AI_NUMERICHOST) == 0) {
         return;
     }
-    const uint32_t i = find(book, name);
-    book->edits += i == book->count || !has_same_items(&book->rows[i].list, list);
+    const uint32_t i = find_row_index(book, name);
+    book->edit_count += i == book->count || !has_same_items(&book->rows[i].addresses, list);
     if (i < book->count || book->count == ADDRESS_BOOK_ROWS_MAX) {
-        drop(book, i < book->count ? i : 0);
+        remove_row(book, i < book->count ? i : 0);
     }
     book->rows = mem_grow(book->rows, book->count, &book->capacity, sizeof *book->rows);
     book->rows[book->count++] = (struct address_row){*name, *list};
 }
 
-static void put_line(const struct address_row *row, struct buf *text)
+static void encode_row(const struct address_row *row, struct buf *text)
 {
     buf_printf(text, "%s:%u", row->name.host, row->name.port);
-    for (const union ip_address *a = row->list.items; a < row->list.items + row->list.count; a++) {
+    for (const union ip_address *a = row->addresses.items;
+         a < row->addresses.items + row->addresses.count; a++) {
         char host[NI_MAXHOST] = "";
 
         (void)getnameinfo(&a->any, ip_address_size(a), host, sizeof host, NULL, 0, NI_NUMERICHOST);
@@ -89,7 +90,7 @@ void address_book_encode(const struct address_book *book, struct buf *out)
     struct buf text = BUF_INIT;
 
     for (uint32_t i = 0; i < book->count; i++) {
-        put_line(&book->rows[i], &text);
+        encode_row(&book->rows[i], &text);
     }
     buf_put_u32(out, (uint32_t)text.size);
     buf_put_u32(out, crc32c(ENCODING, buf_str(&text), text.size));
@@ -128,6 +129,6 @@ bool address_book_decode(struct address_book *book, const uint8_t *data, size_t 
         parse_line(book, strsep(&rest, "\n"));
     }
     mem_free(text);
-    book->edits = 0;
+    book->edit_count = 0;
     return true;
 }

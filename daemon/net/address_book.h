@@ -18,7 +18,7 @@ enum { ADDRESS_BOOK_ROWS_MAX = 256, ADDRESS_BOOK_BYTES_MAX = 128 << 10 };
 struct address_book { /* all zeros: empty */
     struct address_row *rows;
     uint32_t count, capacity;
-    uint64_t edits;
+    uint64_t edit_count;
 };
 
 void address_book_done(struct address_book *book);

@@ -70,31 +70,31 @@ struct conn {
     void *arg;
     enum conn_state state;
     int fd;
-    bool blocked;    /* waits for EV_WRITE */
-    bool is_full;    /* the socket did not take everything the last time */
-    bool is_waiting; /* SHAKING: waits for a step of its handshake */
+    bool awaits_writable; /* waits for EV_WRITE */
+    bool is_socket_full;  /* the socket did not take everything the last time */
+    bool awaits_tls_step; /* SHAKING: waits for a step of its handshake */
     struct event readable, writable, deadline;
-    struct event paced; /* fires when more of the bulk lane may be written */
+    struct event pace_timer; /* fires when more of the bulk lane may be written */
     struct pace pace;
     const char *deadline_why;
-    bool has_deadline; /* set by the owner */
-    bool is_begun;     /* a frame was begun: the deadline is for the rest of it */
-    struct buf in;
-    size_t in_need; /* size of the frame that was begun, 0: not known */
+    bool has_deadline;  /* set by the owner */
+    bool is_amid_frame; /* a frame was begun: the deadline is for the rest of it */
+    struct buf input;
+    size_t next_frame_size; /* size of the frame that was begun, 0: not known */
     size_t frame_max;
-    struct buf parts; /* the parts of a longer frame, so far */
-    struct queue out;
-    struct tls *tls;   /* NULL: plain */
-    struct buf record; /* with TLS: bytes from the queue that have to be written next */
-    size_t record_at;
+    struct buf frame_parts; /* the parts of a longer frame, so far */
+    struct queue send_queue;
+    struct tls *tls;       /* NULL: plain */
+    struct buf tls_record; /* with TLS: bytes from the queue that have to be written next */
+    size_t tls_record_sent;
     uint32_t tls_generation; /* env->era when the connection began */
     bool is_dialled;
-    bool has_begun;                 /* the TCP connection exists, or has existed */
-    bool speaks_plain;              /* the handshake has shown that the peer has no TLS */
-    bool is_foreign;                /* the peer is a raftd whose TLS settings do not match ours */
-    struct peer_dial_failure signs; /* what a failed handshake revealed about the peer */
-    char peer[SOCKET_TEXT_SIZE];    /* ip:port */
-    char host[SOCKET_HOST_SIZE];    /* ip */
+    bool was_connected;    /* the TCP connection exists, or has existed */
+    bool speaks_plain;     /* the handshake has shown that the peer has no TLS */
+    bool has_tls_mismatch; /* the peer is a raftd whose TLS settings do not match ours */
+    struct peer_dial_failure failure_signs; /* what a failed handshake revealed about the peer */
+    char peer_address[SOCKET_TEXT_SIZE];    /* ip:port */
+    char host[SOCKET_HOST_SIZE];            /* ip */
 };
 
 TAILQ_HEAD(conn_list, conn);
@@ -103,9 +103,9 @@ TAILQ_HEAD(conn_list, conn);
 struct conn_env {
     struct event_base *base;
     struct net_stats *stats;
-    struct conn_list waiting, draining, dead;
-    uint32_t waiting_count, draining_count;
-    uint32_t frame_ms, tls_frame_ms; /* CONN_..._MS; less in tests */
+    struct conn_list handshake_queue, draining, closed_conns;
+    uint32_t queued_handshakes, draining_count;
+    uint32_t frame_timeout_ms, tls_frame_timeout_ms; /* CONN_..._MS; less in tests */
     /* For new connections; NULL: no TLS. The owner of the env holds the reference. */
     struct tls_context *tls;
     bool allows_plain;       /* accepted connections may use plain frames instead */
@@ -114,16 +114,16 @@ struct conn_env {
 
 void conn_env_init(struct conn_env *env, struct event_base *base, struct net_stats *stats);
 /* Advances a few waiting TLS handshakes by one step each. Call it once per turn, outside callbacks.
- * While connections still wait (waiting_count), the next turn has to begin at once. */
+ * While connections still wait (queued_handshakes), the next turn has to begin at once. */
 void conn_env_step_handshakes(struct conn_env *env);
 void conn_env_reap(struct conn_env *env); /* frees closed connections */
 void conn_env_done(struct conn_env *env); /* closes draining connections, frees all closed ones */
 
 /* Takes over an accepted, non-blocking descriptor. Frames up to FRAME_HELLO_MAX are read. With
- * TLS the connection is added to waiting_count at once, so the caller sees how much work it has
+ * TLS the connection is added to queued_handshakes at once, so the caller sees how much work it has
  * accepted. */
-struct conn *conn_accepted(struct conn_env *env, int fd, const struct sockaddr *from,
-                           const struct conn_ops *ops, void *arg);
+struct conn *conn_new_accepted(struct conn_env *env, int fd, const struct sockaddr *from,
+                               const struct conn_ops *ops, void *arg);
 /* Starts a connection to `to`. The loop later calls ops->connected() or ops->failed(). Returns 0,
  * or -errno if no connection was created. */
 int conn_dial(struct conn_env *env, const struct sockaddr *to, socklen_t to_size,
@@ -131,7 +131,7 @@ int conn_dial(struct conn_env *env, const struct sockaddr *to, socklen_t to_size
 
 /* Returns true if the peer's kernel has not yet acknowledged the TCP connect, or some bytes sent
  * since. */
-bool conn_awaits_kernel(const struct conn *c);
+bool conn_awaits_tcp_ack(const struct conn *c);
 
 /* Makes the connection use TLS with this context, or no TLS if `tls` is NULL (the default). Call it
  * right after conn_dial(). */
@@ -140,19 +140,20 @@ void conn_use_tls(struct conn *c, struct tls_context *tls);
 /* Makes the connection fail with -ETIMEDOUT and `why` (static text) after `ms`. An `ms` of 0
  * cancels the deadline. */
 void conn_set_deadline(struct conn *c, uint32_t ms, const char *why);
-/* conn_trust() raises the size limit for incoming frames to FRAME_PEER_MAX, and conn_distrust()
- * lowers it to FRAME_HELLO_MAX. */
-void conn_trust(struct conn *c);
-void conn_distrust(struct conn *c);
+/* conn_allow_large_frames() raises the size limit for incoming frames to FRAME_PEER_MAX, and
+ * conn_limit_to_hello_size() lowers it to FRAME_HELLO_MAX. */
+void conn_allow_large_frames(struct conn *c);
+void conn_limit_to_hello_size(struct conn *c);
 
 /* Writes what is queued in c->out with one system call (with TLS one per 16 KiB). The rest is
  * written when the socket can take it. This may fail the connection. */
 void conn_flush(struct conn *c);
 
 /* Returns true if the connection was opened with TLS settings that have since been replaced. */
-bool conn_is_outdated(const struct conn *c);
-bool conn_accepts_peer(const struct conn *c); /* true if env->tls accepts its certificate */
-void conn_review_peer(struct conn *c);        /* fails the connection unless conn_accepts_peer() */
+bool conn_has_old_tls_settings(const struct conn *c);
+bool conn_trusts_peer_cert(const struct conn *c); /* true if env->tls accepts its certificate */
+void conn_fail_if_untrusted(
+    struct conn *c); /* fails the connection unless conn_trusts_peer_cert() */
 
 void conn_close(struct conn *c);
 /* Writes what is queued, then closes; no callback is called any more. conn_close() would reset

@@ -11,26 +11,28 @@ static const struct conn_ops address_ops;
 
 /* ---- The order of the addresses ---- */
 
-static bool is_winner(const struct dial *d, const struct dial_address *a)
+static bool is_last_good_address(const struct dial *d, const struct dial_address *a)
 {
-    return ip_address_same(&a->to, &d->winner);
+    return ip_address_same(&a->ip, &d->last_good_ip);
 }
 
 /* Returns the rank of an address; the lowest is dialled next. The address that last worked is
  * first, and then the address families alternate. No address is dialled twice before each has been
  * dialled once. */
-static uint32_t rank_of(const struct dial *d, const struct dial_address *a)
+static uint32_t address_dial_rank(const struct dial *d, const struct dial_address *a)
 {
-    return 4 * a->dials + (is_winner(d, a) ? 0U : 2U) + (a->to.any.sa_family == d->family);
+    return 4 * a->dial_count + (is_last_good_address(d, a) ? 0U : 2U) +
+           (a->ip.any.sa_family == d->last_dialled_family);
 }
 
 /* Returns the address to dial next, or NULL if none is left. */
-static struct dial_address *choose_next(struct dial *d)
+static struct dial_address *choose_next_address(struct dial *d)
 {
     struct dial_address *best = NULL;
 
     for (struct dial_address *a = d->addresses; a < d->addresses + d->count; a++) {
-        if (!a->conn && !a->has_failed && (!best || rank_of(d, a) < rank_of(d, best))) {
+        if (!a->conn && !a->has_failed &&
+            (!best || address_dial_rank(d, a) < address_dial_rank(d, best))) {
             best = a;
         }
     }
@@ -50,7 +52,7 @@ static bool has_other_address(const struct dial *d, const struct dial_address *t
 static bool has_address(const struct dial *d, const union ip_address *to)
 {
     for (const struct dial_address *a = d->addresses; a < d->addresses + d->count; a++) {
-        if (ip_address_same(&a->to, to)) {
+        if (ip_address_same(&a->ip, to)) {
             return true;
         }
     }
@@ -60,16 +62,16 @@ static bool has_address(const struct dial *d, const union ip_address *to)
 bool dial_set_addresses(struct dial *d, const struct address_list *list, bool recalls)
 {
     for (d->count = 0; d->count < list->count && d->count < DIAL_ADDRESSES_MAX; d->count++) {
-        d->addresses[d->count] = (struct dial_address){.dial = d, .to = list->items[d->count]};
+        d->addresses[d->count] = (struct dial_address){.dial = d, .ip = list->items[d->count]};
     }
-    d->is_recalled = recalls && d->count == 0;
-    if (d->is_recalled) {
-        d->addresses[d->count++] = (struct dial_address){.dial = d, .to = d->winner};
+    d->uses_cached_address = recalls && d->count == 0;
+    if (d->uses_cached_address) {
+        d->addresses[d->count++] = (struct dial_address){.dial = d, .ip = d->last_good_ip};
     }
     return d->count > 0;
 }
 
-bool dial_lacks_address(const struct dial *d, const struct address_list *list)
+bool dial_lacks_listed_address(const struct dial *d, const struct address_list *list)
 {
     for (uint32_t i = 0; i < list->count && i < DIAL_ADDRESSES_MAX; i++) {
         if (!has_address(d, &list->items[i])) {
@@ -79,10 +81,10 @@ bool dial_lacks_address(const struct dial *d, const struct address_list *list)
     return false;
 }
 
-bool dial_has_extra_address(const struct dial *d, const struct address_list *list)
+bool dial_has_unlisted_address(const struct dial *d, const struct address_list *list)
 {
     for (uint32_t i = 0; i < d->count; i++) {
-        if (!address_list_has(list, &d->addresses[i].to)) {
+        if (!address_list_has(list, &d->addresses[i].ip)) {
             return true;
         }
     }
@@ -97,15 +99,15 @@ static void record_failure(struct dial_address *a, int code, const char *sentenc
     const size_t used = strlen(d->why);
 
     a->has_failed = true;
-    d->code = d->code ? d->code : code;
+    d->first_error = d->first_error ? d->first_error : code;
     (void)snprintf(d->why + used, sizeof d->why - used, "%s%s", used ? "; " : "", sentence);
 }
 
-static void record_no_connection(struct dial_address *a, int code, const char *why)
+static void record_connect_failure(struct dial_address *a, int code, const char *why)
 {
     char peer[SOCKET_TEXT_SIZE], sentence[SOCKET_TEXT_SIZE + CONN_WHY_SIZE + 32];
 
-    socket_text(&a->to.any, peer, NULL);
+    socket_format_address(&a->ip.any, peer, NULL);
     if (code == -RD_ETLS) {
         (void)snprintf(sentence, sizeof sentence, "%s %s", peer, why);
     } else if (code == -ECONNREFUSED) {
@@ -121,11 +123,11 @@ static void record_no_connection(struct dial_address *a, int code, const char *w
 static bool connect_to(struct dial_address *a, struct tls_context *tls)
 {
     const struct dial *d = a->dial;
-    const int code = conn_dial(d->env, &a->to.any, ip_address_size(&a->to),
+    const int code = conn_dial(d->env, &a->ip.any, ip_address_size(&a->ip),
                                d->options.user_timeout_ms, &address_ops, a, &a->conn);
 
     if (code) {
-        record_no_connection(a, code, "");
+        record_connect_failure(a, code, "");
         return false;
     }
     conn_use_tls(a->conn, tls);
@@ -134,40 +136,40 @@ static bool connect_to(struct dial_address *a, struct tls_context *tls)
 }
 
 /* Returns the oldest connection attempt that is still open, or NULL. */
-static const struct conn *first_open(const struct dial *d)
+static const struct conn *oldest_open_attempt(const struct dial *d)
 {
     const struct dial_address *first = NULL;
 
     for (const struct dial_address *a = d->addresses; a < d->addresses + d->count; a++) {
-        if (a->conn && (!first || a->began < first->began)) {
+        if (a->conn && (!first || a->dialled_at < first->dialled_at)) {
             first = a;
         }
     }
     return first ? first->conn : NULL;
 }
 
-static void give_up(struct dial *d)
+static void stop_and_report_failure(struct dial *d)
 {
     dial_stop(d);
-    d->ops->failed(d->arg, d->code, d->why);
+    d->ops->failed(d->arg, d->first_error, d->why);
 }
 
-static bool begin_address(struct dial_address *a)
+static bool start_address_attempt(struct dial_address *a)
 {
-    a->dial->family = a->to.any.sa_family;
-    a->began = mono_now_ms();
-    a->dials++;
+    a->dial->last_dialled_family = a->ip.any.sa_family;
+    a->dialled_at = mono_now_ms();
+    a->dial_count++;
     return connect_to(a, a->dial->options.tls);
 }
 
 static void dial_next(struct dial *d)
 {
-    while (choose_next(d) && !begin_address(choose_next(d))) {
+    while (choose_next_address(d) && !start_address_attempt(choose_next_address(d))) {
     }
-    if (choose_next(d)) {
-        (void)event_add(&d->timer, MONO_TIMEVAL(DIAL_NEXT_MS));
-    } else if (!first_open(d)) {
-        give_up(d);
+    if (choose_next_address(d)) {
+        (void)event_add(&d->next_address_timer, MONO_TIMEVAL(DIAL_NEXT_MS));
+    } else if (!oldest_open_attempt(d)) {
+        stop_and_report_failure(d);
     }
 }
 
@@ -179,18 +181,20 @@ static void address_connected(void *arg)
     struct dial_address *a = arg;
     struct dial *d = a->dial;
     struct conn *c = a->conn;
-    const struct conn *first = first_open(d);
-    const uint32_t short_ms = DIAL_NEXT_MS + 2 * (uint32_t)(mono_now_ms() - a->began);
+    const struct conn *first = oldest_open_attempt(d);
+    const uint32_t short_ms = DIAL_NEXT_MS + 2 * (uint32_t)(mono_now_ms() - a->dialled_at);
 
     rd_assert(first); /* at least `c` is still open */
     if (first->state == CONN_CONNECTING) {
-        memcpy(d->silent, first->peer, sizeof d->silent);
+        memcpy(d->silent_address, first->peer_address, sizeof d->silent_address);
     }
-    d->is_hurried = a->dials == 1 && !is_winner(d, a) && has_other_address(d, a);
-    d->handed_over = a;
+    d->has_short_deadline =
+        a->dial_count == 1 && !is_last_good_address(d, a) && has_other_address(d, a);
+    d->connected_address = a;
     a->conn = NULL;
     dial_stop(d);
-    conn_set_deadline(c, d->is_hurried ? short_ms : d->options.answer_ms, "timed out");
+    conn_set_deadline(c, d->has_short_deadline ? short_ms : d->options.answer_timeout_ms,
+                      "timed out");
     d->ops->connected(d->arg, c);
 }
 
@@ -200,19 +204,21 @@ static void address_failed(void *arg, int code, const char *why)
     struct dial *d = a->dial;
     const bool goes_plain = a->conn->speaks_plain && d->options.allows_plain;
 
-    if (d->is_recalled) { /* the peer there may be another host */
-        d->has_met_stranger |= a->conn->signs.foreign != 0;
+    if (d->uses_cached_address) { /* the peer there may be another host */
+        d->reached_other_node |= a->conn->failure_signs.unknown_ca_node_id != 0;
     } else {
-        d->signs.is_mute |= code == -ETIMEDOUT && a->conn->has_begun;
-        d->signs.lacks_tls |= a->conn->signs.lacks_tls && !goes_plain;
-        d->signs.foreign = d->signs.foreign ? d->signs.foreign : a->conn->signs.foreign;
+        d->failure_signs.accepted_but_silent |= code == -ETIMEDOUT && a->conn->was_connected;
+        d->failure_signs.lacks_tls |= a->conn->failure_signs.lacks_tls && !goes_plain;
+        d->failure_signs.unknown_ca_node_id = d->failure_signs.unknown_ca_node_id
+                                                  ? d->failure_signs.unknown_ca_node_id
+                                                  : a->conn->failure_signs.unknown_ca_node_id;
     }
     a->conn = NULL;
     if (!goes_plain) {
-        record_no_connection(a, code, why);
+        record_connect_failure(a, code, why);
     }
-    if (d->options.follows_loss && code == -ECONNREFUSED && is_winner(d, a)) {
-        give_up(d);
+    if (d->options.is_redial_after_loss && code == -ECONNREFUSED && is_last_good_address(d, a)) {
+        stop_and_report_failure(d);
     } else if (!goes_plain || !connect_to(a, NULL)) {
         dial_next(d);
     }
@@ -223,7 +229,7 @@ static const struct conn_ops address_ops = {.connected = address_connected,
 
 /* ---- All addresses ---- */
 
-static void next_is_due(evutil_socket_t fd, short what, void *arg)
+static void on_next_address_timer(evutil_socket_t fd, short what, void *arg)
 {
     (void)fd;
     (void)what;
@@ -233,18 +239,18 @@ static void next_is_due(evutil_socket_t fd, short what, void *arg)
 void dial_init(struct dial *d, struct conn_env *env, const struct dial_ops *ops, void *arg)
 {
     *d = (struct dial){.env = env, .ops = ops, .arg = arg};
-    rd_assert(!event_assign(&d->timer, env->base, -1, 0, next_is_due, d));
+    rd_assert(!event_assign(&d->next_address_timer, env->base, -1, 0, on_next_address_timer, d));
 }
 
 void dial_start(struct dial *d, const struct dial_options *options)
 {
     d->options = *options;
-    d->code = 0;
-    d->has_met_stranger = false;
-    d->family = AF_UNSPEC;
-    d->why[0] = d->silent[0] = 0;
+    d->first_error = 0;
+    d->reached_other_node = false;
+    d->last_dialled_family = AF_UNSPEC;
+    d->why[0] = d->silent_address[0] = 0;
     for (struct dial_address *a = d->addresses; a < d->addresses + d->count; a++) {
-        a->dials = 0;
+        a->dial_count = 0;
         a->has_failed = false;
     }
     dial_next(d);
@@ -252,7 +258,7 @@ void dial_start(struct dial *d, const struct dial_options *options)
 
 void dial_stop(struct dial *d)
 {
-    (void)event_del(&d->timer);
+    (void)event_del(&d->next_address_timer);
     for (struct dial_address *a = d->addresses; a < d->addresses + d->count; a++) {
         if (a->conn) {
             conn_close(a->conn);
@@ -261,18 +267,18 @@ void dial_stop(struct dial *d)
     }
 }
 
-void dial_accept(struct dial *d)
+void dial_record_good_address(struct dial *d)
 {
-    d->winner = d->handed_over->to;
+    d->last_good_ip = d->connected_address->ip;
 }
 
-void dial_reject(struct dial *d, int code, const char *why)
+void dial_reject_and_try_next(struct dial *d, int code, const char *why)
 {
-    if (!d->is_hurried || code != -ETIMEDOUT) {
-        record_failure(d->handed_over, code, why);
+    if (!d->has_short_deadline || code != -ETIMEDOUT) {
+        record_failure(d->connected_address, code, why);
     }
-    if (d->options.follows_loss && is_winner(d, d->handed_over)) {
-        give_up(d);
+    if (d->options.is_redial_after_loss && is_last_good_address(d, d->connected_address)) {
+        stop_and_report_failure(d);
     } else {
         dial_next(d);
     }
@@ -280,10 +286,11 @@ void dial_reject(struct dial *d, int code, const char *why)
 
 bool dial_may_be_wrong_host(const struct dial *d)
 {
-    return d->is_recalled || (has_address(d, &d->winner) && !is_winner(d, d->handed_over));
+    return d->uses_cached_address ||
+           (has_address(d, &d->last_good_ip) && !is_last_good_address(d, d->connected_address));
 }
 
-bool dial_is_answered(const struct dial *d)
+bool dial_is_handshaking(const struct dial *d)
 {
     for (uint32_t i = 0; i < d->count; i++) {
         if (d->addresses[i].conn && d->addresses[i].conn->state != CONN_CONNECTING) {
@@ -293,7 +300,7 @@ bool dial_is_answered(const struct dial *d)
     return false;
 }
 
-bool dial_awaits_kernel(const struct dial *d)
+bool dial_awaits_tcp_ack(const struct dial *d)
 {
-    return first_open(d) && conn_awaits_kernel(first_open(d));
+    return oldest_open_attempt(d) && conn_awaits_tcp_ack(oldest_open_attempt(d));
 }

@@ -22,7 +22,7 @@
 
 enum { ADDRESS_SHOWN = 100 }; /* characters of an address in a sentence, which has a limit */
 
-static bool duplicate_differs(const struct peer_hello *a, const struct peer_hello *b)
+static bool is_different_process(const struct peer_hello *a, const struct peer_hello *b)
 {
     return a->process != 0 && b->process != 0 && a->process != b->process;
 }
@@ -33,8 +33,8 @@ static int refuse_running_copy(const struct link *l, const struct conn *dialler,
     (void)snprintf(refusal->why, sizeof refusal->why,
                    "node %" PRIu32 " runs twice from copies of one data directory: once at %s, and "
                    "as the one that dials from %s; stop one of them",
-                   l->id, l->conn->peer, dialler->peer);
-    refusal->is_copy = true;
+                   l->id, l->conn->peer_address, dialler->peer_address);
+    refusal->is_copied_store = true;
     refusal->code = -RD_EINVALID;
     return refusal->code;
 }
@@ -58,18 +58,19 @@ static int refuse_known_copy(const struct link *l, struct peer_refusal *refusal)
                    " ran at %.*s from another copy of this data directory; stop this "
                    "process. To move the node, stop it and copy its data again",
                    l->id, ADDRESS_SHOWN, l->address);
-    refusal->is_copy = true;
+    refusal->is_copied_store = true;
     refusal->code = -RD_EINVALID;
     return refusal->code;
 }
 
-int duplicate_ask_node(const struct link *l, const struct peer_hello *hello, bool is_reached,
-                       struct peer_refusal *refusal)
+int duplicate_check_with_node(const struct link *l, const struct peer_hello *hello, bool is_reached,
+                              struct peer_refusal *refusal)
 {
     const struct net_ops *ops = &l->net->ops;
 
-    return ops->check_copy ? ops->check_copy(ops->arg, hello, is_reached ? l->address : "", refusal)
-                           : 0;
+    return ops->check_copied_data
+               ? ops->check_copied_data(ops->arg, hello, is_reached ? l->address : "", refusal)
+               : 0;
 }
 
 int duplicate_check(struct link *l, const struct conn *dialler, const struct peer_hello *hello,
@@ -78,18 +79,20 @@ int duplicate_check(struct link *l, const struct conn *dialler, const struct pee
     if (!l) {
         return 0;
     }
-    const bool known = hello->process != 0 && hello->process == l->copy;
+    const bool known = hello->process != 0 && hello->process == l->duplicate_process;
     if (l->state != LINK_UP) {
-        return known ? refuse_known_copy(l, refusal) : duplicate_ask_node(l, hello, false, refusal);
+        return known ? refuse_known_copy(l, refusal)
+                     : duplicate_check_with_node(l, hello, false, refusal);
     }
-    if (!uuid_equal(&l->hello->store, &hello->store)) {
+    if (!uuid_equal(&l->peer_hello->store, &hello->store)) {
         return refuse_other_store(l, refusal);
     }
-    if (!duplicate_differs(hello, l->hello) ||
-        (!known && hello->incarnation > l->hello->incarnation)) {
-        return duplicate_ask_node(l, hello, !duplicate_differs(hello, l->hello), refusal);
+    if (!is_different_process(hello, l->peer_hello) ||
+        (!known && hello->incarnation > l->peer_hello->incarnation)) {
+        return duplicate_check_with_node(l, hello, !is_different_process(hello, l->peer_hello),
+                                         refusal);
     }
-    l->copy = hello->process;
+    l->duplicate_process = hello->process;
     return refuse_running_copy(l, dialler, refusal);
 }
 
@@ -97,37 +100,39 @@ int duplicate_check(struct link *l, const struct conn *dialler, const struct pee
  * known to be alive, because ours answered a dial that began after the other's hello. */
 static bool duplicate_is_proven(const struct link *l, const struct inbound *in)
 {
-    return l->dialled > in->heard || in->hello->process == l->copy;
+    return l->dial_sequence > in->first_hello_sequence ||
+           in->peer_hello->process == l->duplicate_process;
 }
 
-void duplicate_settle(struct link *l)
+void duplicate_resolve_conflict(struct link *l)
 {
     struct inbound *in = inbound_find(l->net, l->id);
     struct peer_refusal refusal = {.code = 0};
 
-    if (l->hello->process == l->copy) {
-        l->copy = 0; /* the copy has taken the original's place */
+    if (l->peer_hello->process == l->duplicate_process) {
+        l->duplicate_process = 0; /* the copy has taken the original's place */
     }
     if (!in) {
         return;
     }
-    if (!uuid_equal(&l->hello->store, &in->hello->store)) {
+    if (!uuid_equal(&l->peer_hello->store, &in->peer_hello->store)) {
         (void)refuse_other_store(l, &refusal);
-        inbound_refuse(in, in->hello, &refusal);
+        inbound_refuse(in, in->peer_hello, &refusal);
         return;
     }
-    if (!duplicate_differs(in->hello, l->hello)) {
+    if (!is_different_process(in->peer_hello, l->peer_hello)) {
         return;
     }
-    if (in->hello->incarnation < l->hello->incarnation) {
+    if (in->peer_hello->incarnation < l->peer_hello->incarnation) {
         log_debug("net", "connection of an earlier process closed", LOG_U64("peer", l->id),
-                  LOG_STR("address", in->conn->peer));
+                  LOG_STR("address", in->conn->peer_address));
         inbound_close(in); /* a copy that is alive dials again and gets the reason */
-    } else if (in->hello->incarnation > l->hello->incarnation && !duplicate_is_proven(l, in)) {
-        link_peer_is_alive(l, in->hello->incarnation);
+    } else if (in->peer_hello->incarnation > l->peer_hello->incarnation &&
+               !duplicate_is_proven(l, in)) {
+        link_redial_for_live_peer(l, in->peer_hello->incarnation);
     } else {
-        l->copy = in->hello->process;
+        l->duplicate_process = in->peer_hello->process;
         (void)refuse_running_copy(l, in->conn, &refusal);
-        inbound_refuse(in, in->hello, &refusal);
+        inbound_refuse(in, in->peer_hello, &refusal);
     }
 }

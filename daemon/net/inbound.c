@@ -1,5 +1,6 @@
-/* Connections that other nodes have dialled. They are in one of two lists: `accepted` has members,
- * and founding members while this node is in no cluster; `strangers` has all others. */
+/* Connections that other nodes have dialled. They are in one of two lists: `accepted_conns` has
+ * members, and founding members while this node is in no cluster; `stranger_conns` has all
+ * others. */
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -7,46 +8,46 @@
 
 /* ---- Lists ---- */
 
-static void inbound_list_put(struct inbound *in, bool inside)
+static void inbound_add_to_list(struct inbound *in, bool inside)
 {
     struct net *n = in->net;
 
     in->is_accepted = inside;
     if (inside) {
-        TAILQ_INSERT_TAIL(&n->accepted, in, entry);
+        TAILQ_INSERT_TAIL(&n->accepted_conns, in, entry);
         n->accepted_count++;
     } else {
-        TAILQ_INSERT_TAIL(&n->strangers, in, entry);
+        TAILQ_INSERT_TAIL(&n->stranger_conns, in, entry);
         n->strangers_count++;
     }
 }
 
-static void inbound_list_take(struct inbound *in)
+static void inbound_remove_from_list(struct inbound *in)
 {
     struct net *n = in->net;
 
     if (in->is_accepted) {
-        TAILQ_REMOVE(&n->accepted, in, entry);
+        TAILQ_REMOVE(&n->accepted_conns, in, entry);
         n->accepted_count--;
     } else {
-        TAILQ_REMOVE(&n->strangers, in, entry);
+        TAILQ_REMOVE(&n->stranger_conns, in, entry);
         n->strangers_count--;
     }
 }
 
 /* Removes an inbound connection from its list and schedules it to be freed. Its socket must be
  * closed, or handed over for draining. */
-static void inbound_forget(struct inbound *in)
+static void inbound_schedule_free(struct inbound *in)
 {
     in->conn = NULL;
-    inbound_list_take(in);
-    SLIST_INSERT_HEAD(&in->net->dead_inbound, in, dead);
+    inbound_remove_from_list(in);
+    SLIST_INSERT_HEAD(&in->net->dead_inbound, in, dead_list_entry);
 }
 
 void inbound_close(struct inbound *in)
 {
     conn_close(in->conn);
-    inbound_forget(in);
+    inbound_schedule_free(in);
 }
 
 void inbound_refuse(struct inbound *in, const struct peer_hello *hello,
@@ -54,15 +55,15 @@ void inbound_refuse(struct inbound *in, const struct peer_hello *hello,
 {
     struct conn *c = in->conn;
 
-    inbound_forget(in);
-    net_refuse(in->net, c, hello, refusal);
+    inbound_schedule_free(in);
+    net_refuse_hello(in->net, c, hello, refusal);
 }
 
 static void inbound_protocol_error(struct inbound *in, const char *why)
 {
     in->net->stats.bad_frames++;
-    net_log_peer(in->net, "connection closed: peer breaks the protocol", in->id, in->conn,
-                 -RD_EPROTOCOL, why);
+    net_log_peer_warning(in->net, "connection closed: peer breaks the protocol", in->id, in->conn,
+                         -RD_EPROTOCOL, why);
     inbound_close(in);
 }
 
@@ -70,7 +71,7 @@ struct inbound *inbound_find(const struct net *n, raft_id id)
 {
     struct inbound *in;
 
-    TAILQ_FOREACH (in, &n->accepted, entry) {
+    TAILQ_FOREACH (in, &n->accepted_conns, entry) {
         if (in->id == id) {
             return in;
         }
@@ -82,54 +83,54 @@ struct inbound *inbound_find(const struct net *n, raft_id id)
 
 /* Closes the oldest connection of a stranger if that list is full, because it is the least likely
  * still to be accepted. */
-static void inbound_make_space_outside(struct net *n)
+static void evict_stranger_if_full(struct net *n)
 {
     if (n->strangers_count >= NET_STRANGERS_MAX) {
-        struct inbound *oldest = TAILQ_FIRST(&n->strangers);
-        net_log_peer(n, "connection closed: 64 unknown nodes are connected", 0, oldest->conn,
-                     -RD_ETOO_LARGE, "a newer connection takes its place");
+        struct inbound *oldest = TAILQ_FIRST(&n->stranger_conns);
+        net_log_peer_warning(n, "connection closed: 64 unknown nodes are connected", 0,
+                             oldest->conn, -RD_ETOO_LARGE, "a newer connection takes its place");
         inbound_close(oldest);
     }
 }
 
 /* If the list of accepted connections is full, closes one from a node that we do not dial. There is
  * such a node, because we dial fewer nodes than the list can hold. */
-static void inbound_make_space_inside(struct net *n)
+static void evict_non_member_if_full(struct net *n)
 {
     struct inbound *in;
 
     if (n->accepted_count < NET_ACCEPTED_MAX) {
         return;
     }
-    TAILQ_FOREACH (in, &n->accepted, entry) {
+    TAILQ_FOREACH (in, &n->accepted_conns, entry) {
         if (!link_find(n, in->id)) {
-            net_log_peer(n,
-                         "connection closed: 64 nodes are connected, and this one is not a member",
-                         in->id, in->conn, -RD_ETOO_LARGE, "a newer connection takes its place");
+            net_log_peer_warning(
+                n, "connection closed: 64 nodes are connected, and this one is not a member",
+                in->id, in->conn, -RD_ETOO_LARGE, "a newer connection takes its place");
             inbound_close(in);
             return;
         }
     }
 }
 
-static bool inbound_belongs_inside(const struct inbound *in, const struct inbound *older)
+static bool inbound_should_be_accepted(const struct inbound *in, const struct inbound *older)
 {
     if (in->relation == NODE_FAMILIAR) { /* cannot be proven while this node is in no cluster */
-        return in->net->empty && (!older || older == in || older->relation != NODE_MEMBER);
+        return in->net->has_empty_log && (!older || older == in || older->relation != NODE_MEMBER);
     }
     return in->relation == NODE_MEMBER;
 }
 
-static void inbound_go_inside(struct inbound *in, struct inbound *older)
+static void inbound_move_to_accepted(struct inbound *in, struct inbound *older)
 {
     if (older) {
         log_debug("net", "newer connection replaces the older", LOG_U64("peer", in->id),
-                  LOG_STR("address", in->conn->peer));
+                  LOG_STR("address", in->conn->peer_address));
         inbound_close(older);
     }
-    inbound_make_space_inside(in->net);
-    inbound_list_take(in);
-    inbound_list_put(in, true);
+    evict_non_member_if_full(in->net);
+    inbound_remove_from_list(in);
+    inbound_add_to_list(in, true);
     conn_set_deadline(in->conn, 0, "");
 }
 
@@ -139,35 +140,35 @@ static void inbound_classify(struct inbound *in)
     struct net *n = in->net;
     struct inbound *older = inbound_find(n, in->id);
 
-    in->relation = n->ops.relation(n->ops.arg, in->hello);
-    bool inside = inbound_belongs_inside(in, older);
+    in->relation = n->ops.get_peer_relation(n->ops.arg, in->peer_hello);
+    bool inside = inbound_should_be_accepted(in, older);
     if (inside && !in->is_accepted) {
-        inbound_go_inside(in, older);
+        inbound_move_to_accepted(in, older);
     } else if (!inside && in->is_accepted) {
-        inbound_make_space_outside(n);
-        inbound_list_take(in);
-        inbound_list_put(in, false);
+        evict_stranger_if_full(n);
+        inbound_remove_from_list(in);
+        inbound_add_to_list(in, false);
         conn_set_deadline(in->conn, NET_STRANGER_MS, "not a member");
     }
     if (in->relation == NODE_MEMBER) {
-        conn_trust(in->conn);
+        conn_allow_large_frames(in->conn);
     } else {
-        conn_distrust(in->conn);
+        conn_limit_to_hello_size(in->conn);
     }
 }
 
 /* Sends our hello if it has changed since the last one on this connection. Returns false if the
  * connection has ended. */
-static bool inbound_answer(struct inbound *in)
+static bool inbound_send_changed_hello(struct inbound *in)
 {
     struct net *n = in->net;
-    uint64_t hash = n->hellos[in->relation].hash;
+    uint64_t hash = n->own_hellos[in->relation].hash;
 
-    if (in->sent_hash == hash) {
+    if (in->sent_hello_hash == hash) {
         return true;
     }
-    in->sent_hash = hash;
-    if (!net_put_hello(n, in->conn, in->relation)) { /* the peer does not read */
+    in->sent_hello_hash = hash;
+    if (!net_queue_hello(n, in->conn, in->relation)) { /* the peer does not read */
         inbound_close(in);
         return false;
     }
@@ -181,17 +182,17 @@ static void inbound_report_hello(struct inbound *in)
     struct link *l = link_find(n, in->id);
 
     if (in->is_accepted) {
-        n->ops.hello(n->ops.arg, in->hello);
+        n->ops.on_hello(n->ops.arg, in->peer_hello);
     }
     if (l && in->is_accepted) {
-        link_peer_is_alive(l, in->hello->incarnation);
+        link_redial_for_live_peer(l, in->peer_hello->incarnation);
     } else if (l) {
         link_dial(l); /* our hello may show it that it belongs to this cluster */
     }
 }
 
-static int inbound_check(const struct inbound *in, const struct peer_hello *hello,
-                         struct peer_refusal *refusal)
+static int inbound_check_hello(const struct inbound *in, const struct peer_hello *hello,
+                               struct peer_refusal *refusal)
 {
     const struct net *n = in->net;
     int code = net_check_certificate(in->conn, hello->id, refusal);
@@ -200,7 +201,7 @@ static int inbound_check(const struct inbound *in, const struct peer_hello *hell
     return code ? code : duplicate_check(link_find(n, hello->id), in->conn, hello, refusal);
 }
 
-void inbound_review(struct inbound *in)
+void inbound_recheck_peer(struct inbound *in)
 {
     bool was_inside = in->is_accepted;
     struct peer_refusal refusal;
@@ -208,12 +209,12 @@ void inbound_review(struct inbound *in)
     if (!in->id) {
         return;
     }
-    if (inbound_check(in, in->hello, &refusal)) {
-        inbound_refuse(in, in->hello, &refusal);
+    if (inbound_check_hello(in, in->peer_hello, &refusal)) {
+        inbound_refuse(in, in->peer_hello, &refusal);
         return;
     }
     inbound_classify(in);
-    if (inbound_answer(in) && in->is_accepted && !was_inside) {
+    if (inbound_send_changed_hello(in) && in->is_accepted && !was_inside) {
         inbound_report_hello(in);
     }
 }
@@ -222,23 +223,23 @@ void inbound_review(struct inbound *in)
 
 /* Records an acceptable hello and answers with our own, which shows the dialling node that it was
  * accepted. */
-static void inbound_accept(struct inbound *in, const struct peer_hello *hello)
+static void inbound_accept_hello(struct inbound *in, const struct peer_hello *hello)
 {
     bool was_member = in->relation == NODE_MEMBER;
 
     if (in->id == 0) {
         in->id = hello->id;
-        in->heard = ++in->net->sequence;
-        in->hello = mem_alloc(sizeof *in->hello);
+        in->first_hello_sequence = ++in->net->dial_hello_counter;
+        in->peer_hello = mem_alloc(sizeof *in->peer_hello);
         conn_set_deadline(in->conn, NET_STRANGER_MS, "not a member");
     }
-    *in->hello = *hello;
+    *in->peer_hello = *hello;
     inbound_classify(in);
     if (in->relation == NODE_MEMBER && !was_member) {
         /* Our hello has to be up to date, because it is the first one for this node. */
         net_refresh_hello(in->net);
     }
-    if (inbound_answer(in)) {
+    if (inbound_send_changed_hello(in)) {
         inbound_report_hello(in);
     }
 }
@@ -260,26 +261,27 @@ static void inbound_answer_and_close(struct inbound *in, const struct peer_hello
     struct net *n = in->net;
     struct conn *c = in->conn;
     struct link *l = link_find(n, hello->id);
-    const enum node_relation relation = n->ops.relation(n->ops.arg, hello);
+    const enum node_relation relation = n->ops.get_peer_relation(n->ops.arg, hello);
 
-    inbound_forget(in);
-    (void)net_put_hello(n, c, relation);
+    inbound_schedule_free(in);
+    (void)net_queue_hello(n, c, relation);
     conn_drain(c);
-    if (l && relation == NODE_MEMBER && hello->trial && !inbound_is_misdirected(in, hello)) {
-        link_handle_trial(l, hello->trial);
+    if (l && relation == NODE_MEMBER && hello->connection_test &&
+        !inbound_is_misdirected(in, hello)) {
+        link_handle_trial(l, hello->connection_test);
     }
 }
 
-static void inbound_report_caller(const struct inbound *in, const struct uuid *cluster)
+static void inbound_report_dialling_host(const struct inbound *in, const struct uuid *cluster)
 {
     const struct net_ops *ops = &in->net->ops;
 
-    if (ops->called) {
-        ops->called(ops->arg, in->conn->host, cluster);
+    if (ops->on_dialled_by_member) {
+        ops->on_dialled_by_member(ops->arg, in->conn->host, cluster);
     }
 }
 
-static void inbound_hello(struct inbound *in, const struct peer_hello *hello)
+static void inbound_handle_hello(struct inbound *in, const struct peer_hello *hello)
 {
     struct peer_refusal refusal;
 
@@ -288,18 +290,18 @@ static void inbound_hello(struct inbound *in, const struct peer_hello *hello)
         return;
     }
     if (!in->id && uuid_is_set(&hello->cluster) && !hello->empty) {
-        inbound_report_caller(in, &hello->cluster);
+        inbound_report_dialling_host(in, &hello->cluster);
     }
-    const enum hello_novelty news = net_track_hello(in->net, &in->peer_hellos, hello);
+    const enum hello_novelty news = net_track_hello(in->net, &in->hello_tracker, hello);
     const bool is_own = net_is_own_hello(in->net, hello);
     if (news == HELLO_TOO_FREQUENT) {
         inbound_protocol_error(in, "more than 100 hellos within a second");
-    } else if (news == HELLO_IS_NEW && !is_own && inbound_check(in, hello, &refusal)) {
+    } else if (news == HELLO_IS_NEW && !is_own && inbound_check_hello(in, hello, &refusal)) {
         inbound_refuse(in, hello, &refusal);
-    } else if (is_own || hello->trial || inbound_is_misdirected(in, hello)) {
+    } else if (is_own || hello->connection_test || inbound_is_misdirected(in, hello)) {
         inbound_answer_and_close(in, hello);
     } else if (news == HELLO_IS_NEW) {
-        inbound_accept(in, hello);
+        inbound_accept_hello(in, hello);
     }
 }
 
@@ -321,10 +323,10 @@ static bool inbound_deliver(struct inbound *in, struct peer_msg *msg)
         /* No error: the hello that names our cluster may be on its way, or our own new
          * membership. */
         log_debug("net", "message of another cluster dropped", LOG_U64("peer", in->id),
-                  LOG_STR("address", in->conn->peer));
+                  LOG_STR("address", in->conn->peer_address));
         return false;
     }
-    msg->process = in->hello->process;
+    msg->sender_process = in->peer_hello->process;
     n->ops.message(n->ops.arg, in->id, msg);
     return true;
 }
@@ -334,13 +336,13 @@ static void inbound_message(void *arg, struct peer_msg *msg)
     struct inbound *in = arg;
 
     if (msg->type == PEER_HELLO) {
-        inbound_hello(in, msg->hello);
+        inbound_handle_hello(in, msg->hello);
     } else if (msg->type == PEER_REFUSAL) {
-        net_log_peer(in->net, "hello refused by the peer", in->id, in->conn, msg->refusal->code,
-                     msg->refusal->why);
+        net_log_peer_warning(in->net, "hello refused by the peer", in->id, in->conn,
+                             msg->refusal->code, msg->refusal->why);
         if (in->is_accepted ||
-            (in->id && in->net->empty)) { /* a refusal by a stranger means nothing */
-            in->net->ops.refused(in->net->ops.arg, in->id, msg->refusal);
+            (in->id && in->net->has_empty_log)) { /* a refusal by a stranger means nothing */
+            in->net->ops.on_refused_by_peer(in->net->ops.arg, in->id, msg->refusal);
         }
         inbound_close(in);
     } else if (inbound_deliver(in, msg)) {
@@ -354,34 +356,35 @@ static void inbound_failed(void *arg, int code, const char *why)
     struct inbound *in = arg;
 
     if (code == -RD_EPROTOCOL || code == -RD_ETOO_LARGE) {
-        net_log_peer(in->net, "connection closed: peer breaks the protocol", in->id, in->conn, code,
-                     why);
+        net_log_peer_warning(in->net, "connection closed: peer breaks the protocol", in->id,
+                             in->conn, code, why);
     } else if (code == -RD_ETLS) {
-        net_log_peer(in->net, "inbound connection refused", in->id, in->conn, code, why);
+        net_log_peer_warning(in->net, "inbound connection refused", in->id, in->conn, code, why);
     } else if (code == -ETIMEDOUT && !in->id) {
-        net_log_peer(in->net, "connection closed: no hello within 3 s", 0, in->conn, code, why);
+        net_log_peer_warning(in->net, "connection closed: no hello within 3 s", 0, in->conn, code,
+                             why);
     } else {
         log_debug("net", "inbound connection ended", LOG_U64("peer", in->id),
-                  LOG_STR("address", in->conn->peer), LOG_STR("why", why));
+                  LOG_STR("address", in->conn->peer_address), LOG_STR("why", why));
     }
-    if (in->conn->is_foreign) {
-        inbound_report_caller(in, NULL);
+    if (in->conn->has_tls_mismatch) {
+        inbound_report_dialling_host(in, NULL);
     }
     struct link *l = in->is_accepted ? link_find(in->net, in->id) : NULL;
     if (l) { /* its dial may have failed first */
         link_report_gone(l);
     }
-    inbound_forget(in);
+    inbound_schedule_free(in);
 }
 
 static const struct conn_ops inbound_ops = {.message = inbound_message, .failed = inbound_failed};
 
 void inbound_new(struct net *n, int fd, const struct sockaddr *from)
 {
-    inbound_make_space_outside(n);
+    evict_stranger_if_full(n);
     struct inbound *in = mem_zalloc(sizeof *in);
     in->net = n;
-    in->conn = conn_accepted(&n->conns, fd, from, &inbound_ops, in);
-    inbound_list_put(in, false);
+    in->conn = conn_new_accepted(&n->conns, fd, from, &inbound_ops, in);
+    inbound_add_to_list(in, false);
     conn_set_deadline(in->conn, NET_HELLO_MS, "hello timed out");
 }

@@ -14,7 +14,7 @@
 static void link_set_state(struct link *l, enum link_state state)
 {
     l->state = state;
-    l->since = mono_now_ms();
+    l->state_since = mono_now_ms();
 }
 
 static void link_set_timer(struct link *l, uint32_t ms)
@@ -22,11 +22,11 @@ static void link_set_timer(struct link *l, uint32_t ms)
     (void)event_add(&l->timer, MONO_TIMEVAL(ms));
 }
 
-static void link_cancel_request(struct link *l)
+static void link_cancel_lookup(struct link *l)
 {
-    if (l->request) {
-        resolver_cancel(l->request);
-        l->request = NULL;
+    if (l->dns_request) {
+        resolver_cancel(l->dns_request);
+        l->dns_request = NULL;
     }
 }
 
@@ -35,7 +35,7 @@ static void link_disconnect(struct link *l)
 {
     (void)event_del(&l->timer);
     if (!l->id) {
-        link_cancel_request(l);
+        link_cancel_lookup(l);
     }
     dial_stop(&l->dial);
     if (l->conn) {
@@ -45,30 +45,30 @@ static void link_disconnect(struct link *l)
     if (l->state == LINK_UP) {
         l->net->stats.outbound--;
     }
-    mem_free(l->hello);
-    l->hello = NULL;
+    mem_free(l->peer_hello);
+    l->peer_hello = NULL;
 }
 
 void link_report_down(struct link *l)
 {
-    l->report_down = true;
-    event_active(&l->net->reports, EV_TIMEOUT, 0);
+    l->must_report_down = true;
+    event_active(&l->net->report_event, EV_TIMEOUT, 0);
 }
 
 void link_report_gone(struct link *l)
 {
-    l->report_gone = true;
-    event_active(&l->net->reports, EV_TIMEOUT, 0);
+    l->must_report_gone = true;
+    event_active(&l->net->report_event, EV_TIMEOUT, 0);
 }
 
 /* Schedules a call of net_ops.failed() with this code and sentence. */
 static void link_report_failed(struct link *l, int code, const char *sentence)
 {
-    l->report_failed = true;
+    l->must_report_failure = true;
     l->failed_code = code;
-    l->failed_signs = l->dial.signs;
-    (void)snprintf(l->failed, sizeof l->failed, "%s", sentence);
-    event_active(&l->net->reports, EV_TIMEOUT, 0);
+    l->failed_signs = l->dial.failure_signs;
+    (void)snprintf(l->failure_text, sizeof l->failure_text, "%s", sentence);
+    event_active(&l->net->report_event, EV_TIMEOUT, 0);
 }
 
 __attribute__((format(printf, 2, 3))) static void link_set_why(struct link *l, const char *format,
@@ -82,16 +82,16 @@ __attribute__((format(printf, 2, 3))) static void link_set_why(struct link *l, c
 }
 
 /* Returns the id of the node that a link or a trial dials, or 0 for a probe. */
-static raft_id link_peer(const struct link *l)
+static raft_id link_peer_id(const struct link *l)
 {
     return l->trial.kind ? l->trial.id : l->id;
 }
 
 /* Logs a link's failure, at most once a minute for each peer and reason. A trial is limited by its
  * address, so that the link's own line does not hide it. */
-static void link_log(struct link *l, const char *message, int code)
+static void link_log_failure(struct link *l, const char *message, int code)
 {
-    const raft_id id = link_peer(l);
+    const raft_id id = link_peer_id(l);
     uint32_t suppressed;
 
     if (id &&
@@ -121,12 +121,12 @@ static void link_back_off(struct link *l)
 static void link_lost(struct link *l, int code)
 {
     bool was_up = l->state == LINK_UP;
-    bool has_worked = was_up && !l->refused && mono_now_ms() - l->since >= NET_BACKOFF_MIN_MS;
+    bool has_worked = was_up && !l->refused && mono_now_ms() - l->state_since >= NET_BACKOFF_MIN_MS;
 
     link_disconnect(l);
     link_set_state(l, LINK_WAITING);
     l->has_failed = true;
-    link_log(l, was_up ? "link down" : "no link", code);
+    link_log_failure(l, was_up ? "link down" : "no link", code);
     if (was_up) {
         link_report_down(l);
     } else {
@@ -134,7 +134,7 @@ static void link_lost(struct link *l, int code)
         l->unreachable = !l->refused;
         link_report_gone(l);
     }
-    l->is_urgent = has_worked;
+    l->is_fast_redial = has_worked;
     if (has_worked) {
         link_set_timer(l, 0);
     } else if (!l->trial.kind) {
@@ -143,9 +143,9 @@ static void link_lost(struct link *l, int code)
 }
 
 /* Returns true if a failure concerns only one of several addresses, or a remembered one. */
-static bool link_has_choice(const struct link *l)
+static bool link_may_try_others(const struct link *l)
 {
-    return l->state != LINK_UP && (l->dial.count > 1 || l->dial.is_recalled);
+    return l->state != LINK_UP && (l->dial.count > 1 || l->dial.uses_cached_address);
 }
 
 static void link_try_next_address(struct link *l, int code, const char *sentence)
@@ -155,13 +155,13 @@ static void link_try_next_address(struct link *l, int code, const char *sentence
         l->conn = NULL;
     }
     link_set_state(l, LINK_CONNECTING);
-    dial_reject(&l->dial, code, sentence);
+    dial_reject_and_try_next(&l->dial, code, sentence);
 }
 
 /* Handles a connection that has ended without a refusal. l->why has the reason. */
-static void link_broken(struct link *l, int code)
+static void link_retry_or_fail(struct link *l, int code)
 {
-    if (link_has_choice(l)) {
+    if (link_may_try_others(l)) {
         link_try_next_address(l, code, l->why);
     } else {
         link_lost(l, code);
@@ -170,7 +170,7 @@ static void link_broken(struct link *l, int code)
 
 /* Ends the link or attempt after a refusal. l->why is for `status`, and `sentence` is for
  * net_ops.failed(). */
-static void link_end_refused(struct link *l, const struct rejection *v, const char *sentence)
+static void link_end_refused(struct link *l, const struct link_rejection *v, const char *sentence)
 {
     bool was_up = l->state == LINK_UP;
 
@@ -180,21 +180,22 @@ static void link_end_refused(struct link *l, const struct rejection *v, const ch
         link_report_failed(l, v->refusal.code, sentence);
     }
     if (v->is_by_peer && l->id) {
-        l->net->ops.refused(l->net->ops.arg, l->id, &v->refusal);
+        l->net->ops.on_refused_by_peer(l->net->ops.arg, l->id, &v->refusal);
     }
 }
 
 /* Handles a refusal: ends the attempt, or tries the next address if a wrong node may have answered.
  * Such a refusal says nothing about a member known to be at another address. */
-static void link_refused(struct link *l, const struct rejection *v, const char *sentence)
+static void link_handle_refused(struct link *l, const struct link_rejection *v,
+                                const char *sentence)
 {
     const int code = v->refusal.code;
 
-    if (!link_has_choice(l) || (code != -RD_EINVALID && code != -RD_EWRONG_CLUSTER)) {
+    if (!link_may_try_others(l) || (code != -RD_EINVALID && code != -RD_EWRONG_CLUSTER)) {
         link_end_refused(l, v, sentence);
         return;
     }
-    l->dial.has_met_stranger |= l->dial.is_recalled;
+    l->dial.reached_other_node |= l->dial.uses_cached_address;
     if (!l->rejection.refusal.code && !dial_may_be_wrong_host(&l->dial)) {
         l->rejection = *v;
     }
@@ -209,116 +210,119 @@ static void link_refuse(struct link *l, const struct peer_hello *hello,
 
     l->conn = NULL;
     link_set_why(l, "refused: %s: %s", err_name(refusal->code), refusal->why);
-    (void)snprintf(sentence, sizeof sentence, "%s is refused: %s", c->peer, refusal->why);
-    net_refuse(l->net, c, hello, refusal);
-    link_refused(l, &(struct rejection){.refusal = *refusal},
-                 hello->id == link_peer(l) ? sentence : refusal->why);
+    (void)snprintf(sentence, sizeof sentence, "%s is refused: %s", c->peer_address, refusal->why);
+    net_refuse_hello(l->net, c, hello, refusal);
+    link_handle_refused(l, &(struct link_rejection){.refusal = *refusal},
+                        hello->id == link_peer_id(l) ? sentence : refusal->why);
 }
 
 static void link_refused_by_peer(struct link *l, const struct peer_refusal *refusal)
 {
     char sentence[NET_WHY_SIZE];
 
-    link_set_why(l, "refused by %s (%s): %s", l->conn->peer, err_name(refusal->code), refusal->why);
-    (void)snprintf(sentence, sizeof sentence, "refused by %s: %s", l->conn->peer, refusal->why);
-    l->dial.signs.is_emptied |= refusal->is_emptied;
-    link_refused(l, &(struct rejection){*refusal, true}, sentence);
+    link_set_why(l, "refused by %s (%s): %s", l->conn->peer_address, err_name(refusal->code),
+                 refusal->why);
+    (void)snprintf(sentence, sizeof sentence, "refused by %s: %s", l->conn->peer_address,
+                   refusal->why);
+    l->dial.failure_signs.peer_lost_its_data |= refusal->sender_lost_its_data;
+    link_handle_refused(l, &(struct link_rejection){*refusal, true}, sentence);
 }
 
 /* Handles a dial that has reached this node itself. A name may include an address that each host
  * has, such as that of Docker's bridge. */
 static void link_reached_itself(struct link *l)
 {
-    link_set_why(l, "%s is this node itself", l->conn->peer);
-    if (link_has_choice(l)) {
+    link_set_why(l, "%s is this node itself", l->conn->peer_address);
+    if (link_may_try_others(l)) {
         link_try_next_address(l, -RD_EINVALID, l->why);
     } else {
-        link_end_refused(l, &(struct rejection){.refusal.code = -RD_EINVALID}, l->why);
+        link_end_refused(l, &(struct link_rejection){.refusal.code = -RD_EINVALID}, l->why);
     }
 }
 
-bool link_review(struct link *l)
+bool link_recheck_peer(struct link *l)
 {
     struct peer_refusal refusal;
 
-    if (l->state != LINK_UP || net_check_hello(l->net, l->hello, &refusal) == 0) {
+    if (l->state != LINK_UP || net_check_hello(l->net, l->peer_hello, &refusal) == 0) {
         return true;
     }
-    link_refuse(l, l->hello, &refusal);
+    link_refuse(l, l->peer_hello, &refusal);
     return false;
 }
 
-static void link_log_silent(struct link *l)
+static void link_log_silent_address(struct link *l)
 {
-    const char *silent = l->dial.silent;
+    const char *silent = l->dial.silent_address;
     uint32_t suppressed;
 
-    if (silent[0] && strcmp(silent, l->conn->peer) != 0 &&
+    if (silent[0] && strcmp(silent, l->conn->peer_address) != 0 &&
         log_limit_allows(&l->net->log_limit, log_limit_key(0, silent, -ETIMEDOUT), mono_now_ms(),
                          &suppressed)) {
         log_warning("net", "an address of a member does not answer, so another one is used",
                     LOG_U64("peer", l->id), LOG_STR("name", l->name.host),
-                    LOG_STR("silent", silent), LOG_STR("used", l->conn->peer),
+                    LOG_STR("silent", silent), LOG_STR("used", l->conn->peer_address),
                     LOG_STR("do", "open the firewall for it, or take it out of the name"));
     }
 }
 
 /* Schedules another lookup for a link that is up although its name does not resolve, because the
  * link has to end if the name gets another address. */
-static void link_plan_recheck(struct link *l)
+static void link_schedule_lookup(struct link *l)
 {
-    if (l->state == LINK_UP && l->answer.why && !l->request) {
+    if (l->state == LINK_UP && l->dns_answer.why && !l->dns_request) {
         link_set_timer(l, NET_RECHECK_MS);
     }
 }
 
-static void link_up(struct link *l, const struct peer_hello *hello)
+static void link_set_established(struct link *l, const struct peer_hello *hello)
 {
-    dial_accept(&l->dial);
-    recall_record_success(l);
-    link_log_silent(l);
+    dial_record_good_address(&l->dial);
+    recall_save_good_address(l);
+    link_log_silent_address(l);
     link_set_state(l, LINK_UP);
     (void)event_del(&l->timer);
-    link_plan_recheck(l);
-    l->is_urgent = false;
+    link_schedule_lookup(l);
+    l->is_fast_redial = false;
     l->net->stats.outbound++;
     l->backoff_ms = NET_BACKOFF_MIN_MS;
     l->tries = 0;
     l->why[0] = 0;
     conn_set_deadline(l->conn, 0, "");
-    uint16_t protocol = peer_protocol(hello);
+    uint16_t protocol = peer_negotiate_protocol(hello);
     if (l->logged_down || protocol < PEER_PROTOCOL_MAX) {
         l->logged_down = false;
-        log_info("net", "link up", LOG_U64("peer", l->id), LOG_STR("address", l->conn->peer),
-                 LOG_STR("version", hello->version), LOG_U64("protocol", protocol));
+        log_info("net", "link up", LOG_U64("peer", l->id),
+                 LOG_STR("address", l->conn->peer_address), LOG_STR("version", hello->version),
+                 LOG_U64("protocol", protocol));
     }
     if (l->net->conns.allows_plain && !l->conn->tls) {
         log_notice("net", "link without TLS: the other node has none yet", LOG_U64("peer", l->id),
-                   LOG_STR("address", l->conn->peer), LOG_STR("do", "set [tls] there"));
+                   LOG_STR("address", l->conn->peer_address), LOG_STR("do", "set [tls] there"));
     }
 }
 
 static void probe_end(struct link *l, raft_id found)
 {
-    l->found = found;
+    l->probed_id = found;
     link_disconnect(l);
     link_set_state(l, LINK_WAITING);
 }
 
 /* Handles a probe or trial that has reached node `id`. A probe ends unless that node is already
  * known and other addresses are left to try. */
-static void probe_meet(struct link *l, raft_id id)
+static void probe_reached_node(struct link *l, raft_id id)
 {
     const struct link *other = link_find(l->net, id);
     const bool is_new = id != l->net->id && !(other && other->state == LINK_UP);
 
-    if (!link_has_choice(l) || (l->trial.kind ? id == l->trial.id : is_new)) {
+    if (!link_may_try_others(l) || (l->trial.kind ? id == l->trial.id : is_new)) {
         probe_end(l, id);
     } else if (id == l->net->id) {
         link_reached_itself(l);
     } else {
-        l->known = l->trial.kind ? 0 : id;
-        link_set_why(l, "%s answers as node %" PRIu32, l->conn->peer, id);
+        l->probed_known_id = l->trial.kind ? 0 : id;
+        link_set_why(l, "%s answers as node %" PRIu32, l->conn->peer_address, id);
         link_try_next_address(l, -RD_EINVALID, l->why);
     }
 }
@@ -331,20 +335,20 @@ static void probe_read_certificate(struct link *l)
     const int code = tls_peer_check(l->conn->tls, id, why, sizeof why);
 
     if (code) {
-        link_set_why(l, "%s %s", l->conn->peer, why);
-        link_refused(l, &(struct rejection){.refusal.code = code}, l->why);
+        link_set_why(l, "%s %s", l->conn->peer_address, why);
+        link_handle_refused(l, &(struct link_rejection){.refusal.code = code}, l->why);
     } else {
-        probe_meet(l, id);
+        probe_reached_node(l, id);
     }
 }
 
-static void link_hello(struct link *l, const struct peer_hello *hello)
+static void link_handle_hello(struct link *l, const struct peer_hello *hello)
 {
     struct net *n = l->net;
     struct peer_refusal refusal = {.code = -RD_EINVALID};
 
     if (!l->id) {
-        probe_meet(l, hello->id);
+        probe_reached_node(l, hello->id);
         return;
     }
     if (net_is_own_hello(n, hello)) {
@@ -353,20 +357,20 @@ static void link_hello(struct link *l, const struct peer_hello *hello)
     }
     if (hello->id != l->id) {
         (void)snprintf(refusal.why, sizeof refusal.why,
-                       "%s answers as node %" PRIu32 ", not as node %" PRIu32, l->conn->peer,
-                       hello->id, l->id);
+                       "%s answers as node %" PRIu32 ", not as node %" PRIu32,
+                       l->conn->peer_address, hello->id, l->id);
         link_refuse(l, hello, &refusal);
         return;
     }
-    if (recall_is_renamed(l, hello)) {
-        link_set_why(l, "%s advertises %s now", l->conn->peer, hello->address);
+    if (recall_is_peer_renamed(l, hello)) {
+        link_set_why(l, "%s advertises %s now", l->conn->peer_address, hello->address);
         link_try_next_address(l, -RD_ENOT_FOUND, l->why);
         return;
     }
-    enum hello_novelty news = net_track_hello(n, &l->peer_hellos, hello);
+    enum hello_novelty news = net_track_hello(n, &l->hello_tracker, hello);
     if (news == HELLO_TOO_FREQUENT) {
         n->stats.bad_frames++;
-        link_set_why(l, "%s says hello more than %d times within a second", l->conn->peer,
+        link_set_why(l, "%s says hello more than %d times within a second", l->conn->peer_address,
                      NET_HELLOS_MAX);
         link_lost(l, -RD_EPROTOCOL);
         return;
@@ -374,19 +378,20 @@ static void link_hello(struct link *l, const struct peer_hello *hello)
     if (news == HELLO_IS_REPEATED) {
         return;
     }
-    if (net_check_hello(n, hello, &refusal) || duplicate_ask_node(l, hello, true, &refusal)) {
+    if (net_check_hello(n, hello, &refusal) ||
+        duplicate_check_with_node(l, hello, true, &refusal)) {
         link_refuse(l, hello, &refusal);
         return;
     }
-    if (!l->hello) {
-        l->hello = mem_alloc(sizeof *l->hello);
+    if (!l->peer_hello) {
+        l->peer_hello = mem_alloc(sizeof *l->peer_hello);
     }
-    *l->hello = *hello;
+    *l->peer_hello = *hello;
     if (l->state == LINK_HELLO) {
-        link_up(l, hello);
+        link_set_established(l, hello);
     }
-    n->ops.hello(n->ops.arg, hello);
-    duplicate_settle(l);
+    n->ops.on_hello(n->ops.arg, hello);
+    duplicate_resolve_conflict(l);
 }
 
 static void link_message(void *arg, struct peer_msg *msg)
@@ -394,13 +399,13 @@ static void link_message(void *arg, struct peer_msg *msg)
     struct link *l = arg;
 
     if (msg->type == PEER_HELLO) {
-        link_hello(l, msg->hello);
+        link_handle_hello(l, msg->hello);
     } else if (msg->type == PEER_REFUSAL) {
         link_refused_by_peer(l, msg->refusal);
     } else { /* a node sends messages only on connections that it dialled */
         l->net->stats.bad_frames++;
-        link_set_why(l, "%s sends messages on a connection it did not dial", l->conn->peer);
-        link_broken(l, -RD_EPROTOCOL);
+        link_set_why(l, "%s sends messages on a connection it did not dial", l->conn->peer_address);
+        link_retry_or_fail(l, -RD_EPROTOCOL);
     }
     peer_msg_done(msg);
 }
@@ -411,26 +416,26 @@ static void link_put_first_hello(struct link *l)
     struct peer_hello hello;
     const struct peer_msg msg = {.type = PEER_HELLO, .hello = &hello};
 
-    n->ops.greeting(n->ops.arg, &hello);
+    n->ops.get_own_hello(n->ops.arg, &hello);
     if (!l->trial.kind) {
         net_store_hello(n, &hello);
-        l->sent_hash = n->hellos[NODE_MEMBER].hash;
+        l->sent_hello_hash = n->own_hellos[NODE_MEMBER].hash;
     }
-    hello.trial = l->trial.kind;
-    hello.dialled = link_peer(l) ? link_peer(l) : hello.id;
-    (void)queue_put(&l->conn->out, &msg, n->config.queue_bytes_max);
+    hello.connection_test = l->trial.kind;
+    hello.dialled = link_peer_id(l) ? link_peer_id(l) : hello.id;
+    (void)queue_put(&l->conn->send_queue, &msg, n->config.queue_bytes_max);
 }
 
-static void link_connected(struct link *l)
+static void link_verify_and_greet(struct link *l)
 {
-    const raft_id id = link_peer(l);
+    const raft_id id = link_peer_id(l);
     struct peer_refusal refusal;
 
     if (!id && l->conn->tls) {
         probe_read_certificate(l);
         return;
     }
-    if (link_has_choice(l) && l->conn->tls && tls_peer_id(l->conn->tls) == l->net->id) {
+    if (link_may_try_others(l) && l->conn->tls && tls_peer_id(l->conn->tls) == l->net->id) {
         link_reached_itself(l);
         return;
     }
@@ -441,16 +446,16 @@ static void link_connected(struct link *l)
         return;
     }
     link_set_state(l, LINK_HELLO);
-    l->peer_hellos = (struct hello_tracker){0};
+    l->hello_tracker = (struct hello_tracker){0};
     link_put_first_hello(l);
     conn_flush(l->conn);
 }
 
 void link_send_hello(struct link *l)
 {
-    uint64_t hash = l->net->hellos[NODE_MEMBER].hash;
+    uint64_t hash = l->net->own_hellos[NODE_MEMBER].hash;
 
-    if (l->sent_hash == hash) {
+    if (l->sent_hello_hash == hash) {
         return;
     }
     if (l->state == LINK_WAITING && l->refused) {
@@ -461,11 +466,11 @@ void link_send_hello(struct link *l)
     if (l->state != LINK_HELLO && l->state != LINK_UP) {
         return; /* the next connection begins with it */
     }
-    l->sent_hash = hash;
-    if (net_put_hello(l->net, l->conn, NODE_MEMBER)) {
+    l->sent_hello_hash = hash;
+    if (net_queue_hello(l->net, l->conn, NODE_MEMBER)) {
         conn_flush(l->conn);
     } else {
-        link_set_why(l, "%s does not read any more", l->conn->peer);
+        link_set_why(l, "%s does not read any more", l->conn->peer_address);
         link_lost(l, -ETIMEDOUT);
     }
 }
@@ -477,19 +482,19 @@ static void link_failed(void *arg, int code, const char *why)
 
     l->conn = NULL;         /* closed */
     if (code == -RD_ETLS) { /* the peer checks our certificate after our side of the handshake */
-        link_set_why(l, "%s %s", c->peer, why);
+        link_set_why(l, "%s %s", c->peer_address, why);
     } else if (l->state == LINK_HELLO) {
-        l->dial.signs.is_mute |= code == -ETIMEDOUT;
+        l->dial.failure_signs.accepted_but_silent |= code == -ETIMEDOUT;
         bool foreign = code == -RD_EPROTOCOL || code == -RD_ETOO_LARGE;
-        link_set_why(l, "no hello from %s: %s", c->peer,
+        link_set_why(l, "no hello from %s: %s", c->peer_address,
                      foreign ? "what it sends is not raftd's protocol" : why);
     } else {
-        link_set_why(l, "%s: %s", why, c->peer);
+        link_set_why(l, "%s: %s", why, c->peer_address);
     }
-    link_broken(l, code);
+    link_retry_or_fail(l, code);
 }
 
-static void link_dialled(void *arg, struct conn *c)
+static void link_adopt_connection(void *arg, struct conn *c)
 {
     static const struct conn_ops ops = {.message = link_message, .failed = link_failed};
     struct link *l = arg;
@@ -497,22 +502,22 @@ static void link_dialled(void *arg, struct conn *c)
     c->ops = &ops;
     c->arg = l;
     l->conn = c;
-    link_connected(l);
+    link_verify_and_greet(l);
 }
 
 static void link_dial_failed(void *arg, int code, const char *why)
 {
     struct link *l = arg;
 
-    if (l->dial.is_recalled) {
+    if (l->dial.uses_cached_address) {
         link_set_why(l, "resolving %s: %s; at its last address: %s", l->name.host,
-                     recall_name_trouble(l), why);
+                     recall_dns_error_text(l), why);
     } else {
         link_set_why(l, "%s", why);
     }
-    recall_record_failure(l);
-    if (l->known) {
-        probe_end(l, l->known);
+    recall_handle_failed_dial(l);
+    if (l->probed_known_id) {
+        probe_end(l, l->probed_known_id);
     } else if (l->rejection.refusal.code) {
         link_end_refused(l, &l->rejection, l->why);
     } else {
@@ -527,27 +532,27 @@ static void link_connect(struct link *l)
                                          .allows_plain = l->trial.kind ? l->trial.allows_plain
                                                                        : env->allows_plain,
                                          .user_timeout_ms = l->net->config.user_timeout_ms,
-                                         .answer_ms = NET_HELLO_MS,
-                                         .follows_loss = l->is_urgent};
+                                         .answer_timeout_ms = NET_HELLO_MS,
+                                         .is_redial_after_loss = l->is_fast_redial};
 
     l->rejection.refusal.code = 0;
-    l->dialled = ++l->net->sequence;
+    l->dial_sequence = ++l->net->dial_hello_counter;
     link_set_state(l, LINK_CONNECTING);
-    if (l->is_urgent) {
+    if (l->is_fast_redial) {
         link_set_timer(l, NET_REDIAL_MS);
     }
     dial_start(&l->dial, &options);
 }
 
 /* Dials the addresses of the last answer, or the recalled one if that answer has none. */
-static void link_use_answer(struct link *l)
+static void link_dial_resolved(struct link *l)
 {
     (void)event_del(&l->timer);
-    if (dial_set_addresses(&l->dial, &l->answer.list, recall_is_possible(l))) {
+    if (dial_set_addresses(&l->dial, &l->dns_answer.list, recall_has_last_address(l))) {
         link_connect(l);
     } else {
-        link_set_why(l, "resolving %s: %s", l->name.host, recall_name_trouble(l));
-        l->dial.signs.is_unresolved = true;
+        link_set_why(l, "resolving %s: %s", l->name.host, recall_dns_error_text(l));
+        l->dial.failure_signs.is_unresolved = true;
         link_lost(l, -RD_ENOT_FOUND);
     }
 }
@@ -556,38 +561,39 @@ static void link_begin_attempt(struct link *l)
 {
     (void)event_del(&l->timer);
     l->tries++;
-    l->dial.signs = (struct peer_dial_failure){0};
+    l->dial.failure_signs = (struct peer_dial_failure){0};
     l->refused = l->unreachable = false;
     link_set_state(l, LINK_RESOLVING);
 }
 
-static bool link_is_unanswered(const struct link *l)
+static bool link_awaits_connect(const struct link *l)
 {
-    return l->state == LINK_CONNECTING && !dial_is_answered(&l->dial);
+    return l->state == LINK_CONNECTING && !dial_is_handshaking(&l->dial);
 }
 
 /* Returns true if the newly resolved addresses make the link or its attempt obsolete. */
-static bool link_is_outdated(const struct link *l)
+static bool link_has_stale_address(const struct link *l)
 {
-    const struct address_list *list = &l->answer.list;
+    const struct address_list *list = &l->dns_answer.list;
 
     if (l->state == LINK_UP) {
-        return !address_list_has(list, &l->dial.handed_over->to);
+        return !address_list_has(list, &l->dial.connected_address->ip);
     }
     if (l->state == LINK_WAITING) {
-        return dial_lacks_address(&l->dial, list);
+        return dial_lacks_listed_address(&l->dial, list);
     }
     return l->state != LINK_RESOLVING &&
-           (dial_has_extra_address(&l->dial, list) ||
-            (link_is_unanswered(l) && dial_lacks_address(&l->dial, list)));
+           (dial_has_unlisted_address(&l->dial, list) ||
+            (link_awaits_connect(l) && dial_lacks_listed_address(&l->dial, list)));
 }
 
 /* Ends the link or its attempt, and begins another attempt. */
 static void link_start_over(struct link *l)
 {
     if (l->state == LINK_UP) {
-        link_set_why(l, "%s resolves to other addresses than %s", l->name.host, l->conn->peer);
-        link_log(l, "link down", -RD_ENOT_FOUND);
+        link_set_why(l, "%s resolves to other addresses than %s", l->name.host,
+                     l->conn->peer_address);
+        link_log_failure(l, "link down", -RD_ENOT_FOUND);
         link_report_down(l);
     }
     link_disconnect(l);
@@ -599,24 +605,24 @@ static void link_resolved(void *arg, const struct resolver_answer *answer)
 {
     struct link *l = arg;
 
-    l->request = NULL;
-    l->answer = *answer;
+    l->dns_request = NULL;
+    l->dns_answer = *answer;
     if (answer->list.count) {
-        recall_record_addresses(l);
-        if (link_is_outdated(l)) {
+        recall_update_after_lookup(l);
+        if (link_has_stale_address(l)) {
             link_start_over(l);
         }
     }
     if (l->state == LINK_RESOLVING) {
-        link_use_answer(l);
+        link_dial_resolved(l);
     }
-    link_plan_recheck(l);
+    link_schedule_lookup(l);
 }
 
 static void link_resolve(struct link *l)
 {
-    if (!l->request) {
-        l->request = resolver_ask(l->net->resolver, &l->name, link_resolved, l);
+    if (!l->dns_request) {
+        l->dns_request = resolver_resolve(l->net->resolver, &l->name, link_resolved, l);
     }
 }
 
@@ -629,10 +635,10 @@ void link_dial(struct link *l)
     }
     link_begin_attempt(l);
     link_resolve(l);
-    if (l->request) { /* NULL: it was answered, and the state has changed */
-        link_set_timer(l, !recall_is_possible(l) ? NET_RESOLVE_MS
-                          : l->is_urgent         ? 0
-                                                 : NET_RECALL_MS);
+    if (l->dns_request) { /* NULL: it was answered, and the state has changed */
+        link_set_timer(l, !recall_has_last_address(l) ? NET_RESOLVE_MS
+                          : l->is_fast_redial         ? 0
+                                                      : NET_RECALL_MS);
     }
 }
 
@@ -640,14 +646,14 @@ void link_dial(struct link *l)
  * dying process closes its listener, and TCP would take up to a second to resend it. */
 static void link_repeat_lost_dial(struct link *l)
 {
-    l->is_urgent = false;
-    if (l->conn ? conn_awaits_kernel(l->conn) : dial_awaits_kernel(&l->dial)) {
+    l->is_fast_redial = false;
+    if (l->conn ? conn_awaits_tcp_ack(l->conn) : dial_awaits_tcp_ack(&l->dial)) {
         link_disconnect(l);
         link_connect(l);
     }
 }
 
-static void link_timer(evutil_socket_t fd, short what, void *arg)
+static void link_on_timer(evutil_socket_t fd, short what, void *arg)
 {
     struct link *l = arg;
 
@@ -656,7 +662,7 @@ static void link_timer(evutil_socket_t fd, short what, void *arg)
     if (l->state == LINK_WAITING) {
         link_dial(l);
     } else if (l->state == LINK_RESOLVING) {
-        link_use_answer(l);
+        link_dial_resolved(l);
     } else if (l->state == LINK_UP) {
         link_resolve(l);
     } else {
@@ -664,7 +670,7 @@ static void link_timer(evutil_socket_t fd, short what, void *arg)
     }
 }
 
-void link_renew(struct link *l)
+void link_redial_with_new_tls(struct link *l)
 {
     struct conn *c = l->conn;
 
@@ -672,7 +678,7 @@ void link_renew(struct link *l)
     conn_drain(c);
     link_disconnect(l);
     link_set_state(l, LINK_WAITING);
-    l->renewed = mono_now_ms();
+    l->tls_redial_at = mono_now_ms();
     link_set_why(l, "dialling %s again, with the new certificates", l->address);
     link_report_down(l);
     link_dial(l);
@@ -685,18 +691,18 @@ void link_restart(struct link *l)
     link_dial(l);
 }
 
-void link_peer_is_alive(struct link *l, uint64_t incarnation)
+void link_redial_for_live_peer(struct link *l, uint64_t incarnation)
 {
-    bool stale_link = l->state == LINK_UP && incarnation > l->hello->incarnation;
-    bool is_silent = link_is_unanswered(l);
-    bool is_old = mono_now_ms() - l->since >= NET_STALE_CONNECT_MS;
-    bool stale_dial = is_silent && (is_old || l->dial.code);
+    bool stale_link = l->state == LINK_UP && incarnation > l->peer_hello->incarnation;
+    bool is_silent = link_awaits_connect(l);
+    bool is_old = mono_now_ms() - l->state_since >= NET_STALE_CONNECT_MS;
+    bool stale_dial = is_silent && (is_old || l->dial.first_error);
     bool is_dialling = l->state == LINK_CONNECTING || l->state == LINK_HELLO;
 
     /* The peer may be at an address that has failed. Only once, or two nodes that dial each other
      * at the same time could restart each other's attempts for ever. */
-    if (is_dialling && l->dial.code && incarnation != l->poked) {
-        l->poked = incarnation;
+    if (is_dialling && l->dial.first_error && incarnation != l->redialled_incarnation) {
+        l->redialled_incarnation = incarnation;
         stale_dial = true;
     }
     if (stale_link) {
@@ -710,9 +716,9 @@ void link_peer_is_alive(struct link *l, uint64_t incarnation)
     }
 }
 
-struct link *link_new(struct net *n, const struct node_target *target)
+struct link *link_new(struct net *n, const struct node_link_target *target)
 {
-    static const struct dial_ops ops = {link_dialled, link_dial_failed};
+    static const struct dial_ops ops = {link_adopt_connection, link_dial_failed};
     struct link *l = mem_zalloc(sizeof *l);
 
     dial_init(&l->dial, &n->conns, &ops, l);
@@ -723,13 +729,14 @@ struct link *link_new(struct net *n, const struct node_target *target)
     l->backoff_ms = NET_BACKOFF_MIN_MS;
     l->logged_down = true; /* so that "link up" is logged */
     link_set_state(l, LINK_WAITING);
-    rd_assert(!event_assign(&l->timer, n->base, -1, 0, link_timer, l));
+    rd_assert(!event_assign(&l->timer, n->base, -1, 0, link_on_timer, l));
     if (l->name_valid) {
-        l->dial.winner = address_book_get(l->id ? n->config.book : NULL, &l->name).items[0];
+        l->dial.last_good_ip =
+            address_book_get(l->id ? n->config.address_book : NULL, &l->name).items[0];
         link_set_why(l, "connecting to %s", l->address);
     } else {
         link_set_why(l, "the address \"%s\" is not HOST:PORT", l->address);
-        link_log(l, "no link", -RD_EINVALID);
+        link_log_failure(l, "no link", -RD_EINVALID);
         link_report_failed(l, -RD_EINVALID, l->why);
     }
     if (l->id) {
@@ -740,14 +747,14 @@ struct link *link_new(struct net *n, const struct node_target *target)
 
 static void link_destroy(struct link *l)
 {
-    link_cancel_request(l);
+    link_cancel_lookup(l);
     link_disconnect(l);
     tls_context_unref(l->trial.tls);
     l->state = LINK_WAITING;
     if (l->id) {
         TAILQ_REMOVE(&l->net->links, l, entry);
     }
-    SLIST_INSERT_HEAD(&l->net->dead_links, l, dead);
+    SLIST_INSERT_HEAD(&l->net->dead_links, l, dead_list_entry);
 }
 
 void link_end_trial(struct link **trial)
@@ -760,18 +767,18 @@ void link_end_trial(struct link **trial)
 
 void link_close(struct link *l)
 {
-    link_end_trial(&l->asking);
-    link_end_trial(&l->answering);
+    link_end_trial(&l->ask_trial);
+    link_end_trial(&l->answer_trial);
     link_destroy(l);
 }
 
 struct link *link_new_temporary(struct net *n, const char *address)
 {
-    struct node_target target = {0};
+    struct node_link_target target = {0};
 
     (void)snprintf(target.address, sizeof target.address, "%s", address);
     struct link *l = link_new(n, &target);
-    l->opened = l->since;
+    l->opened_at = l->state_since;
     return l;
 }
 
@@ -781,19 +788,19 @@ void link_start_trial(const struct link *l, struct link **trial, const struct tr
     *trial = link_new_temporary(l->net, l->address);
     (*trial)->trial = *spec;
     (*trial)->trial.tls = spec->tls ? tls_context_ref(spec->tls) : NULL;
-    (*trial)->dial.winner = l->dial.winner;
+    (*trial)->dial.last_good_ip = l->dial.last_good_ip;
     link_dial(*trial);
 }
 
-void link_handle_trial(struct link *l, enum peer_trial kind)
+void link_handle_trial(struct link *l, enum peer_connection_test kind)
 {
     const struct conn_env *env = &l->net->conns;
 
     if (kind == PEER_TRIAL_ASK) {
         link_start_trial(
-            l, &l->answering,
+            l, &l->answer_trial,
             &(struct trial_spec){PEER_TRIAL_ANSWER, l->id, env->tls, env->allows_plain});
-    } else if (l->asking) {
-        l->asking->is_answered = true;
+    } else if (l->ask_trial) {
+        l->ask_trial->was_dialled_back = true;
     }
 }

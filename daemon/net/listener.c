@@ -22,7 +22,7 @@ enum {
 
 static struct address_book *book; /* NULL: nothing is remembered */
 
-void listener_use_book(struct address_book *remembered)
+void listener_use_address_book(struct address_book *remembered)
 {
     book = remembered;
 }
@@ -30,10 +30,10 @@ void listener_use_book(struct address_book *remembered)
 void listener_start(struct listener *l)
 {
     for (int i = 0; i < l->count; i++) {
-        if (l->is_held || evtimer_pending(&l->rest, NULL)) {
-            (void)event_del(&l->readable[i]);
+        if (l->is_paused || evtimer_pending(&l->fd_shortage_timer, NULL)) {
+            (void)event_del(&l->accept_events[i]);
         } else {
-            (void)event_add(&l->readable[i], NULL);
+            (void)event_add(&l->accept_events[i], NULL);
         }
     }
 }
@@ -45,20 +45,20 @@ static void listener_resume(evutil_socket_t fd, short what, void *listener)
     listener_start(listener);
 }
 
-static void listener_pause(struct listener *l, int error)
+static void pause_for_fd_shortage(struct listener *l, int error)
 {
     mono_ms now = mono_now_ms();
 
-    if (!l->kind->logged_at || now >= l->kind->logged_at + SHORTAGE_LOG_MS) {
-        l->kind->logged_at = now;
-        l->kind->is_short = true;
+    if (!l->kind->shortage_logged_at || now >= l->kind->shortage_logged_at + SHORTAGE_LOG_MS) {
+        l->kind->shortage_logged_at = now;
+        l->kind->is_out_of_fds = true;
         log_error(
             l->kind->module,
             "cannot accept connections: no descriptor is left; find the clients that hold them, "
             "or raise LimitNOFILE of the service",
             LOG_ERR(-error), LOG_U64("retry_ms", SHORTAGE_REST_MS));
     }
-    (void)event_add(&l->rest, MONO_TIMEVAL(SHORTAGE_REST_MS));
+    (void)event_add(&l->fd_shortage_timer, MONO_TIMEVAL(SHORTAGE_REST_MS));
     listener_start(l);
 }
 
@@ -69,8 +69,8 @@ void listener_accept(struct listener *l, int fd, int most)
         socklen_t size = sizeof from;
         int accepted = accept4(fd, (struct sockaddr *)&from, &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (accepted >= 0) {
-            if (l->kind->is_short) {
-                l->kind->is_short = false;
+            if (l->kind->is_out_of_fds) {
+                l->kind->is_out_of_fds = false;
                 log_notice(l->kind->module, "accepting connections again");
             }
             if (!l->cb(l->arg, accepted, (struct sockaddr *)&from)) {
@@ -79,7 +79,7 @@ void listener_accept(struct listener *l, int fd, int most)
         } else if (errno == EAGAIN) {
             return;
         } else if (errno != EINTR && errno != ECONNABORTED) {
-            listener_pause(l, errno);
+            pause_for_fd_shortage(l, errno);
             return;
         }
     }
@@ -121,7 +121,7 @@ static int bind_udp(int fd, const union ip_address *at)
 }
 
 /* Returns a TCP or UDP socket that listens on this address, or -errno. */
-static int listener_socket(const union ip_address *at, int type, uint32_t user_timeout_ms)
+static int open_bound_socket(const union ip_address *at, int type, uint32_t user_timeout_ms)
 {
     const int off = 0;
     int fd = socket(at->any.sa_family, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
@@ -154,7 +154,7 @@ static void run_resolve_job(void *job)
     l->code = address_list_resolve(&l->list, l->address.host, l->address.port, 0);
 }
 
-static bool has_own_address(const struct address_list *list)
+static bool has_address_of_this_host(const struct address_list *list)
 {
     bool has = false;
 
@@ -162,7 +162,7 @@ static bool has_own_address(const struct address_list *list)
         union ip_address any_port = list->items[i];
 
         ip_address_set_port(&any_port, 0);
-        const int fd = listener_socket(&any_port, SOCK_DGRAM, 0);
+        const int fd = open_bound_socket(&any_port, SOCK_DGRAM, 0);
         has = fd >= 0;
         fd_close(fd);
     }
@@ -171,15 +171,16 @@ static bool has_own_address(const struct address_list *list)
 
 /* Resolves the host to listen on. If that fails or takes long, the addresses of the last start are
  * used, provided that this machine has one of them. Returns 0, or an error of getaddrinfo(). */
-static int find_addresses(const struct host_port *address, const char *option,
-                          struct address_list *out)
+static int resolve_listen_addresses(const struct host_port *address, const char *option,
+                                    struct address_list *out)
 {
     const struct address_list last = address_book_get(book, address);
-    const bool can_recall = has_own_address(&last);
+    const bool can_recall = has_address_of_this_host(&last);
     struct resolve_job found = {.address = *address, .code = EAI_AGAIN};
 
     if (can_recall) {
-        (void)thread_call_within(RESOLVE_MS, "raftd-name", run_resolve_job, &found, sizeof found);
+        (void)thread_call_with_timeout(RESOLVE_MS, "raftd-name", run_resolve_job, &found,
+                                       sizeof found);
     } else {
         run_resolve_job(&found);
     }
@@ -197,7 +198,7 @@ static int find_addresses(const struct host_port *address, const char *option,
 
 /* Logs why `address` cannot be bound. Returns -RD_ENO_ADDRESS if the error may go away by itself,
  * and -RD_ECONFIG if the configuration has to change. */
-static int listener_refuse(const struct host_port *address, const char *option, int error)
+static int report_bind_error(const struct host_port *address, const char *option, int error)
 {
     static const struct {
         int error; /* 0: any other */
@@ -231,7 +232,7 @@ static union ip_address local_address_of(int fd)
     return place;
 }
 
-static uint16_t port_of(int fd)
+static uint16_t local_port_of_socket(int fd)
 {
     const union ip_address place = local_address_of(fd);
 
@@ -244,7 +245,7 @@ static int bind_all(const struct host_port *address, const char *option, int typ
     struct address_list list;
     int error = 0;
     int count = 0;
-    int code = find_addresses(address, option, &list);
+    int code = resolve_listen_addresses(address, option, &list);
 
     if (code) {
         log_error("net",
@@ -257,8 +258,8 @@ static int bind_all(const struct host_port *address, const char *option, int typ
     for (uint32_t i = 0; i < list.count && count < LISTENER_SOCKETS_MAX; i++) {
         union ip_address at = list.items[i];
 
-        ip_address_set_port(&at, count ? port_of(fds[0]) : address->port);
-        int fd = listener_socket(&at, type, user_timeout_ms);
+        ip_address_set_port(&at, count ? local_port_of_socket(fds[0]) : address->port);
+        int fd = open_bound_socket(&at, type, user_timeout_ms);
         if (fd < 0) {
             error = fd;
         } else {
@@ -266,7 +267,7 @@ static int bind_all(const struct host_port *address, const char *option, int typ
         }
     }
     if (count == 0) {
-        return listener_refuse(address, option, error);
+        return report_bind_error(address, option, error);
     }
     address_book_put(book, address, &list);
     /* It is normal that this machine lacks some addresses of the host. */
@@ -296,27 +297,28 @@ struct listener *listener_open(struct event_base *base, struct listener_kind *ki
     struct listener *l = mem_alloc(sizeof *l);
 
     *l = (struct listener){.kind = kind, .cb = cb, .arg = arg};
-    rd_assert(!event_assign(&l->rest, base, -1, 0, listener_resume, l));
+    rd_assert(!event_assign(&l->fd_shortage_timer, base, -1, 0, listener_resume, l));
     return l;
 }
 
-int listener_add(struct listener *l, int fd)
+int listener_add_socket(struct listener *l, int fd)
 {
-    (void)socket_limit_segments(fd); /* for a socket of systemd, unless it is a Unix socket */
+    (void)socket_limit_segment_size(fd); /* for a socket of systemd, unless it is a Unix socket */
     if (listen(fd, l->kind->backlog)) {
         int code = -errno;
 
         (void)close(fd);
         return code;
     }
-    rd_assert(!event_assign(&l->readable[l->count], event_get_base(&l->rest), fd,
+    rd_assert(!event_assign(&l->accept_events[l->count], event_get_base(&l->fd_shortage_timer), fd,
                             EV_READ | EV_PERSIST, listener_readable, l));
     l->fds[l->count++] = fd;
     return 0;
 }
 
-int listener_new(struct event_base *base, const struct host_port *address, uint32_t user_timeout_ms,
-                 listener_cb *cb, void *arg, struct listener **out)
+int listener_new_for_peers(struct event_base *base, const struct host_port *address,
+                           uint32_t user_timeout_ms, listener_cb *cb, void *arg,
+                           struct listener **out)
 {
     static struct listener_kind kind = {.module = "net", .backlog = LISTENER_BACKLOG};
     int fds[LISTENER_SOCKETS_MAX] = {};
@@ -328,15 +330,15 @@ int listener_new(struct event_base *base, const struct host_port *address, uint3
     *out = listener_open(base, &kind, cb, arg);
     for (int i = 0; i < count; i++) {
         /* cannot fail, because the socket already listens */
-        rd_assert(listener_add(*out, fds[i]) == 0);
+        rd_assert(listener_add_socket(*out, fds[i]) == 0);
     }
     return 0;
 }
 
-void listener_hold(struct listener *l, bool is_held)
+void listener_set_paused(struct listener *l, bool is_held)
 {
-    if (l->is_held != is_held) {
-        l->is_held = is_held;
+    if (l->is_paused != is_held) {
+        l->is_paused = is_held;
         listener_start(l);
     }
 }
@@ -347,14 +349,14 @@ void listener_free(struct listener *l)
         return;
     }
     for (int i = 0; i < l->count; i++) {
-        (void)event_del(&l->readable[i]);
+        (void)event_del(&l->accept_events[i]);
         (void)close(l->fds[i]);
     }
-    (void)event_del(&l->rest);
+    (void)event_del(&l->fd_shortage_timer);
     mem_free(l);
 }
 
-void listener_address(const struct listener *l, char *text, size_t size)
+void listener_format_addresses(const struct listener *l, char *text, size_t size)
 {
     size_t used = 0;
 
@@ -365,7 +367,7 @@ void listener_address(const struct listener *l, char *text, size_t size)
         (void)getnameinfo(&place.any, sizeof place, host, sizeof host, NULL, 0, NI_NUMERICHOST);
         bool is_six = place.any.sa_family == AF_INET6;
         used += (size_t)snprintf(text + used, size - used, is_six ? "%s[%s]:%u" : "%s%s:%u",
-                                 i ? ", " : "", host, port_of(l->fds[i]));
+                                 i ? ", " : "", host, local_port_of_socket(l->fds[i]));
     }
 }
 
@@ -416,10 +418,10 @@ static bool receives_packets_for(const union ip_address *own, const union ip_add
 
 /* Returns true if a connection to `to` can arrive at a socket bound to one of `owns`. A router may
  * forward an address of another host to any address and port of its family. */
-static bool can_reach(const union ip_address *to, const struct address_list *owns,
-                      bool is_same_port)
+static bool can_reach_listener(const union ip_address *to, const struct address_list *owns,
+                               bool is_same_port)
 {
-    const int fd = listener_socket(to, SOCK_DGRAM, 0);
+    const int fd = open_bound_socket(to, SOCK_DGRAM, 0);
     bool does = false;
 
     fd_close(fd);
@@ -430,7 +432,8 @@ static bool can_reach(const union ip_address *to, const struct address_list *own
     return does;
 }
 
-bool listener_would_miss(const struct host_port *listen, const char *address, bool may_resolve)
+bool listener_would_miss_address(const struct host_port *listen, const char *address,
+                                 bool may_resolve)
 {
     const int flags = may_resolve ? 0 : AI_NUMERICHOST;
     struct address_list owns = {0}, all = {0};
@@ -445,7 +448,7 @@ bool listener_would_miss(const struct host_port *listen, const char *address, bo
         /* Other hosts do not resolve the name of this one to 127.0.1.1. */
         const bool is_unknown = is_loopback(a) && !units_is_loopback(address);
 
-        misses = misses && !is_unknown && !can_reach(a, &owns, to.port == listen->port);
+        misses = misses && !is_unknown && !can_reach_listener(a, &owns, to.port == listen->port);
     }
     return misses;
 }
@@ -457,19 +460,19 @@ int listener_test_bind(const struct host_port *address, int type)
     if (address_list_resolve(&list, address->host, address->port, AI_NUMERICHOST)) {
         return 0;
     }
-    const int fd = listener_socket(&list.items[0], type, 0);
+    const int fd = open_bound_socket(&list.items[0], type, 0);
     fd_close(fd);
     return fd < 0 ? fd : 0;
 }
 
 /* Tests the address with both bind() and connect(). With ip_nonlocal_bind, bind() accepts any IPv4
  * address, but connect() finds no route from it. */
-enum listener_presence listener_presence_of(const union ip_address *address)
+enum listener_address_presence listener_host_has_address(const union ip_address *address)
 {
     union ip_address at = *address;
 
     ip_address_set_port(&at, 0);
-    const int fd = listener_socket(&at, SOCK_DGRAM, 0);
+    const int fd = open_bound_socket(&at, SOCK_DGRAM, 0);
     if (fd < 0) {
         return fd == -EADDRNOTAVAIL ? LISTENER_ABSENT : LISTENER_UNKNOWN;
     }
@@ -479,14 +482,14 @@ enum listener_presence listener_presence_of(const union ip_address *address)
     return !error ? LISTENER_PRESENT : error == ENETUNREACH ? LISTENER_ABSENT : LISTENER_UNKNOWN;
 }
 
-enum listener_presence listener_presence(const struct listener *l)
+enum listener_address_presence listener_host_has_any_address(const struct listener *l)
 {
-    enum listener_presence presence = LISTENER_ABSENT;
+    enum listener_address_presence presence = LISTENER_ABSENT;
 
     for (int i = 0; i < l->count && presence == LISTENER_ABSENT; i++) {
         const union ip_address place = local_address_of(l->fds[i]);
 
-        presence = listener_presence_of(&place);
+        presence = listener_host_has_address(&place);
     }
     return presence;
 }

@@ -30,7 +30,7 @@ enum {
 
 /* Makes all listeners of the process remember their hosts' addresses in this book, and use them if
  * the name servers fail. The book is borrowed until the next call; NULL turns this off. */
-void listener_use_book(struct address_book *remembered);
+void listener_use_address_book(struct address_book *remembered);
 
 /* Opens listening TCP sockets (non-blocking, close-on-exec, tuned) on each address of this machine
  * that the host resolves to, and returns how many. Port 0 means any free port, the same on each
@@ -48,8 +48,8 @@ typedef bool listener_cb(void *arg, int fd, const struct sockaddr *from);
 struct listener_kind {  /* listeners of one kind report a shortage of descriptors together */
     const char *module; /* the module name in log lines */
     int backlog;
-    mono_ms logged_at; /* when a shortage was last logged; 0: never */
-    bool is_short;     /* logged, and not reported as over yet */
+    mono_ms shortage_logged_at; /* when a shortage was last logged; 0: never */
+    bool is_out_of_fds;         /* logged, and not reported as over yet */
 };
 
 struct listener {
@@ -57,10 +57,10 @@ struct listener {
     listener_cb *cb;
     void *arg;
     int fds[LISTENER_FDS_MAX];
-    struct event readable[LISTENER_FDS_MAX];
+    struct event accept_events[LISTENER_FDS_MAX];
     int count;
-    bool is_held;
-    struct event rest; /* pending during a pause */
+    bool is_paused;
+    struct event fd_shortage_timer; /* pending during a pause */
 };
 
 /* Creates a listener without sockets. It accepts nothing before listener_start(). */
@@ -68,20 +68,21 @@ struct listener *listener_open(struct event_base *base, struct listener_kind *ki
                                void *arg);
 /* Takes ownership of a bound, non-blocking socket, and listens on it. Returns 0, or -errno after
  * closing the socket. */
-int listener_add(struct listener *l, int fd);
+int listener_add_socket(struct listener *l, int fd);
 /* Creates the listener that other members connect to. Returns 0, or an error of listener_bind(). */
-int listener_new(struct event_base *base, const struct host_port *address, uint32_t user_timeout_ms,
-                 listener_cb *cb, void *arg, struct listener **out);
+int listener_new_for_peers(struct event_base *base, const struct host_port *address,
+                           uint32_t user_timeout_ms, listener_cb *cb, void *arg,
+                           struct listener **out);
 void listener_start(struct listener *l);
 /* Pauses or resumes accepting. New connections wait in the backlog meanwhile. Call it after
  * listener_start(). */
-void listener_hold(struct listener *l, bool is_held);
+void listener_set_paused(struct listener *l, bool is_held);
 /* accepts up to `most` waiting connections */
 void listener_accept(struct listener *l, int fd, int most);
 void listener_free(struct listener *l); /* NULL is allowed */
 
 /* Writes the listener's numeric addresses to `text`, such as "127.0.0.1:7400, [::1]:7400". */
-void listener_address(const struct listener *l, char *text, size_t size);
+void listener_format_addresses(const struct listener *l, char *text, size_t size);
 /* Returns true if the listener is reachable only from this host. */
 bool listener_is_local(const struct listener *l);
 /* Returns true if this accepted connection comes from loopback, or through a Unix socket. */
@@ -92,12 +93,13 @@ bool listener_would_be_local(const struct host_port *address);
 /* Returns true if connections to `address` would not reach a listener on `listen` on this host.
  * Returns false if a router could forward them, or a name is unknown. With `may_resolve`, it blocks
  * while it resolves names. */
-bool listener_would_miss(const struct host_port *listen, const char *address, bool may_resolve);
-enum listener_presence { LISTENER_UNKNOWN, LISTENER_PRESENT, LISTENER_ABSENT };
+bool listener_would_miss_address(const struct host_port *listen, const char *address,
+                                 bool may_resolve);
+enum listener_address_presence { LISTENER_UNKNOWN, LISTENER_PRESENT, LISTENER_ABSENT };
 /* Returns whether this host currently has the address. It sends nothing, and does not block. */
-enum listener_presence listener_presence_of(const union ip_address *address);
+enum listener_address_presence listener_host_has_address(const union ip_address *address);
 /* Returns whether this host still has at least one of the listener's addresses. */
-enum listener_presence listener_presence(const struct listener *l);
+enum listener_address_presence listener_host_has_any_address(const struct listener *l);
 /* Tests whether a socket of this type can be bound to `address`. Returns 0 or -errno. A host name
  * passes untested, because its lookup would block the loop. */
 int listener_test_bind(const struct host_port *address, int type);

@@ -21,7 +21,7 @@ uint64_t log_limit_key_why(uint32_t id, const char *address, int code, const cha
 }
 
 /* Returns the row for `key`. A new key gets a free row, or else the least recently used one. */
-static struct log_limit_row *log_limit_row(struct log_limit *h, uint64_t key)
+static struct log_limit_row *find_or_reuse_row(struct log_limit *h, uint64_t key)
 {
     struct log_limit_row *best = &h->rows[0];
 
@@ -30,7 +30,7 @@ static struct log_limit_row *log_limit_row(struct log_limit *h, uint64_t key)
         if (row->key == key) {
             return row;
         }
-        if (best->key != 0 && (row->key == 0 || row->seen < best->seen)) {
+        if (best->key != 0 && (row->key == 0 || row->last_used_at < best->last_used_at)) {
             best = row;
         }
     }
@@ -40,16 +40,16 @@ static struct log_limit_row *log_limit_row(struct log_limit *h, uint64_t key)
 
 bool log_limit_allows(struct log_limit *h, uint64_t key, mono_ms now, uint32_t *suppressed)
 {
-    struct log_limit_row *row = log_limit_row(h, key);
+    struct log_limit_row *row = find_or_reuse_row(h, key);
 
-    row->seen = now;
-    if (row->key == key && now - row->logged < LOG_LIMIT_INTERVAL_MS) {
+    row->last_used_at = now;
+    if (row->key == key && now - row->last_logged_at < LOG_LIMIT_INTERVAL_MS) {
         row->suppressed++;
         return false;
     }
     *suppressed = row->suppressed;
     row->key = key;
-    row->logged = now;
+    row->last_logged_at = now;
     row->suppressed = 0;
     return true;
 }

@@ -17,9 +17,9 @@ enum { LOG_LIMIT_ROWS = 64, LOG_LIMIT_INTERVAL_MS = 60000 };
 
 struct log_limit {
     struct log_limit_row {
-        uint64_t key;   /* 0: the row is free */
-        mono_ms logged; /* when this line was logged */
-        mono_ms seen;
+        uint64_t key;           /* 0: the row is free */
+        mono_ms last_logged_at; /* when this line was logged */
+        mono_ms last_used_at;
         uint32_t suppressed; /* lines that were not logged since then */
     } rows[LOG_LIMIT_ROWS];
 };

@@ -17,7 +17,7 @@ static const struct {
     {"services", "files"}, {"protocols", "files"}, {"hosts", "files dns"},
 };
 
-void modules_exclude(void)
+void modules_disable_if_static(void)
 {
     if (!RAFTD_STATIC) {
         return;
@@ -28,7 +28,7 @@ void modules_exclude(void)
     rd_assert(OPENSSL_init_crypto(OPENSSL_INIT_NO_LOAD_CONFIG, NULL) == 1);
 }
 
-static bool explain_unless_working(bool works, const char *what, struct buf *why)
+static bool explain_openssl_failure(bool works, const char *what, struct buf *why)
 {
     if (!works) {
         const char *reason = ERR_reason_error_string(ERR_peek_error());
@@ -50,8 +50,8 @@ bool modules_can_hash(struct buf *why)
     uint8_t mac[EVP_MAX_MD_SIZE];
 
     ERR_clear_error();
-    return explain_unless_working(HMAC(EVP_sha256(), key, sizeof key, key, sizeof key, mac, NULL),
-                                  "SHA-256", why);
+    return explain_openssl_failure(HMAC(EVP_sha256(), key, sizeof key, key, sizeof key, mac, NULL),
+                                   "SHA-256", why);
 }
 
 bool modules_can_tls(struct buf *why)
@@ -66,6 +66,6 @@ bool modules_can_tls(struct buf *why)
                        RAND_bytes(random, sizeof random) == 1;
 
     SSL_CTX_free(ctx);
-    return explain_unless_working(works, "TLS 1.3 with " MODULES_TLS_GROUPS, why) &&
+    return explain_openssl_failure(works, "TLS 1.3 with " MODULES_TLS_GROUPS, why) &&
            modules_can_hash(why);
 }

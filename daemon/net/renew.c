@@ -20,8 +20,8 @@ static bool waits_for_renewed_link(struct net *n)
     struct link *l;
 
     TAILQ_FOREACH (l, &n->links, entry) {
-        if (l->renewed && l->state != LINK_UP) {
-            if (mono_now_ms() - l->renewed < NET_RENEWED_MS) {
+        if (l->tls_redial_at && l->state != LINK_UP) {
+            if (mono_now_ms() - l->tls_redial_at < NET_RENEWED_MS) {
                 return true;
             }
             log_error(
@@ -31,51 +31,52 @@ static bool waits_for_renewed_link(struct net *n)
                     "do",
                     "restore the old certificates, run raftctl reload, and check the other node"));
         }
-        l->renewed = 0;
+        l->tls_redial_at = 0;
     }
     return false;
 }
 
 /* Returns true if a TLS connection could not be made again, because the certificate of either end
  * has a fault. A connection without TLS has proved nothing, so its hello cannot keep it open. */
-static bool is_irreplaceable(const struct net *n, const struct conn *c,
-                             const struct peer_hello *hello)
+static bool cert_fault_prevents_redial(const struct net *n, const struct conn *c,
+                                       const struct peer_hello *hello)
 {
     return c->tls && (n->has_tls_fault || (hello && hello->tls.fault != PEER_TLS_VALID));
 }
 
 /* Redials one link that is up with old certificates. Returns true if any link still had old
  * certificates; one that is not up yet is checked again later. */
-static bool renew_link(struct net *n)
+static bool redial_one_outdated_link(struct net *n)
 {
     bool found = false;
     struct link *l;
 
     TAILQ_FOREACH (l, &n->links, entry) {
-        if (!l->conn || !conn_is_outdated(l->conn)) {
+        if (!l->conn || !conn_has_old_tls_settings(l->conn)) {
             continue;
         }
         found = true;
-        if (l->state == LINK_UP && !is_irreplaceable(n, l->conn, l->hello)) {
+        if (l->state == LINK_UP && !cert_fault_prevents_redial(n, l->conn, l->peer_hello)) {
             log_info("net", "link dialled again: certificates were reloaded",
-                     LOG_U64("peer", l->id), LOG_STR("address", l->conn->peer));
-            link_renew(l);
+                     LOG_U64("peer", l->id), LOG_STR("address", l->conn->peer_address));
+            link_redial_with_new_tls(l);
             break;
         }
     }
     return found;
 }
 
-static bool renew_inbound(struct inbound_list *list)
+static bool close_one_outdated_inbound(struct inbound_list *list)
 {
     bool found = false;
     struct inbound *in;
 
     TAILQ_FOREACH (in, list, entry) {
-        found |= conn_is_outdated(in->conn);
-        if (conn_is_outdated(in->conn) && !is_irreplaceable(in->net, in->conn, in->hello)) {
+        found |= conn_has_old_tls_settings(in->conn);
+        if (conn_has_old_tls_settings(in->conn) &&
+            !cert_fault_prevents_redial(in->net, in->conn, in->peer_hello)) {
             log_info("net", "connection closed: certificates were reloaded",
-                     LOG_U64("peer", in->id), LOG_STR("address", in->conn->peer));
+                     LOG_U64("peer", in->id), LOG_STR("address", in->conn->peer_address));
             inbound_close(in);
             break;
         }
@@ -83,55 +84,56 @@ static bool renew_inbound(struct inbound_list *list)
     return found;
 }
 
-static void review_inbound(struct inbound_list *list)
+static void close_untrusted_inbound(struct inbound_list *list)
 {
     for (struct inbound *in = TAILQ_FIRST(list), *next; in; in = next) {
         next = TAILQ_NEXT(in, entry);
-        conn_review_peer(in->conn);
+        conn_fail_if_untrusted(in->conn);
     }
 }
 
 /* Returns true if the new TLS files refuse most connected members. They are then probably the wrong
  * files, and must not cost the majority. */
-static bool refuses_most(const struct net *n)
+static bool new_tls_refuses_most_peers(const struct net *n)
 {
     const struct link *l;
     int balance = 0;
 
     TAILQ_FOREACH (l, &n->links, entry) {
         if (l->conn && l->state == LINK_UP) {
-            balance += conn_accepts_peer(l->conn) ? 1 : -1;
+            balance += conn_trusts_peer_cert(l->conn) ? 1 : -1;
         }
     }
     return balance < 0;
 }
 
-static void review_peers(struct net *n)
+static void close_untrusted_peers(struct net *n)
 {
     struct link *l;
 
-    if (refuses_most(n)) {
+    if (new_tls_refuses_most_peers(n)) {
         return;
     }
     TAILQ_FOREACH (l, &n->links, entry) {
         if (l->conn) {
-            conn_review_peer(l->conn);
+            conn_fail_if_untrusted(l->conn);
         }
     }
-    review_inbound(&n->accepted);
-    review_inbound(&n->strangers);
+    close_untrusted_inbound(&n->accepted_conns);
+    close_untrusted_inbound(&n->stranger_conns);
 }
 
-void net_renew(evutil_socket_t fd, short what, void *arg)
+void net_renew_next_tls_conn(evutil_socket_t fd, short what, void *arg)
 {
     struct net *n = arg;
 
     (void)fd;
     (void)what;
-    review_peers(n);
-    if (waits_for_renewed_link(n) || renew_link(n) || renew_inbound(&n->accepted) ||
-        renew_inbound(&n->strangers)) {
-        (void)event_add(&n->renewal, MONO_TIMEVAL(NET_RENEW_MS));
+    close_untrusted_peers(n);
+    if (waits_for_renewed_link(n) || redial_one_outdated_link(n) ||
+        close_one_outdated_inbound(&n->accepted_conns) ||
+        close_one_outdated_inbound(&n->stranger_conns)) {
+        (void)event_add(&n->tls_renewal_timer, MONO_TIMEVAL(NET_RENEW_MS));
     } else {
         log_notice("net", "all connections use the certificates in force");
     }
@@ -151,5 +153,5 @@ void net_set_tls(struct net *n, struct tls_context *tls, bool allows_plain)
             link_restart(l);
         }
     }
-    (void)event_add(&n->renewal, MONO_TIMEVAL(NET_RENEW_MS));
+    (void)event_add(&n->tls_renewal_timer, MONO_TIMEVAL(NET_RENEW_MS));
 }

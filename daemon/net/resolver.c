@@ -47,7 +47,7 @@ struct resolver {
 
 /* Makes this thread ask the next name server after 1 s of silence, with the same total time.
  * glibc's default of 5 s is longer than raftd dials a new member. */
-static void shorten_server_wait(void)
+static void shorten_dns_server_timeout(void)
 {
     _res.retrans = _res.retry = 0; /* glibc may hand this thread the state of an earlier one */
     if (res_init() == 0 && _res.retrans > 1) {
@@ -63,7 +63,7 @@ static void *lookup_run(void *arg)
     struct lookup_job *job = arg;
     struct lookup_result result = {0};
 
-    shorten_server_wait();
+    shorten_dns_server_timeout();
     result.code = address_list_resolve(&result.list, job->host, 0, 0);
     (void)!write(job->fd, &result, sizeof result);
     fd_close(job->fd);
@@ -80,7 +80,7 @@ static struct resolver_answer answer_for_port(const struct lookup_result *result
     }
     if (result->code == EAI_NONAME || result->code == EAI_NODATA) {
         answer.why = "no such name";
-        answer.is_denied = true;
+        answer.is_no_such_host = true;
     } else if (result->code == EAI_AGAIN) {
         answer.why = "no name server answers, or they report an error";
     } else if (result->code) {
@@ -169,8 +169,8 @@ static struct name_lookup *lookup_find_or_start(struct resolver *r, const struct
     return lookup_start(r, name);
 }
 
-struct resolver_request *resolver_ask(struct resolver *r, const struct host_port *name,
-                                      resolver_cb *cb, void *arg)
+struct resolver_request *resolver_resolve(struct resolver *r, const struct host_port *name,
+                                          resolver_cb *cb, void *arg)
 {
     struct resolver_answer answer = {0};
 

@@ -19,8 +19,8 @@ struct resolver_request;
 
 struct resolver_answer {
     struct address_list list;
-    const char *why; /* why the list is empty (static text), or NULL */
-    bool is_denied;  /* the name servers work, and say that the host has no address */
+    const char *why;      /* why the list is empty (static text), or NULL */
+    bool is_no_such_host; /* the name servers work, and say that the host has no address */
 };
 
 typedef void resolver_cb(void *arg, const struct resolver_answer *answer);
@@ -31,8 +31,8 @@ void resolver_free(struct resolver *r);
 
 /* Resolves `name` and passes the answer to `cb`. Returns the request, which belongs to the resolver
  * and ends with its callback, or NULL if the callback has already run. */
-struct resolver_request *resolver_ask(struct resolver *r, const struct host_port *name,
-                                      resolver_cb *cb, void *arg);
+struct resolver_request *resolver_resolve(struct resolver *r, const struct host_port *name,
+                                          resolver_cb *cb, void *arg);
 /* Cancels a request, so that its callback is not called. The lookup continues, because it cannot be
  * interrupted. */
 void resolver_cancel(struct resolver_request *request);

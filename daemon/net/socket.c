@@ -15,7 +15,7 @@ enum { KEEPALIVE_IDLE_S = 2, KEEPALIVE_INTERVAL_S = 1, KEEPALIVE_PROBES = 10 };
  * segment of this size fits IPv6's smallest MTU, 1280. The limit holds for both directions. */
 enum { SEGMENT_BYTES = 1220 };
 
-int socket_limit_segments(int fd)
+int socket_limit_segment_size(int fd)
 {
     const int size = SEGMENT_BYTES;
 
@@ -41,11 +41,11 @@ int socket_tune(int fd, uint32_t user_timeout_ms)
             return -errno;
         }
     }
-    return socket_limit_segments(fd);
+    return socket_limit_segment_size(fd);
 }
 
-void socket_text(const struct sockaddr *address, char text[SOCKET_TEXT_SIZE],
-                 char host[SOCKET_HOST_SIZE])
+void socket_format_address(const struct sockaddr *address, char text[SOCKET_TEXT_SIZE],
+                           char host[SOCKET_HOST_SIZE])
 {
     char name[SOCKET_HOST_SIZE] = "?";
     const void *from = address; /* avoids a cast that would raise the alignment */
@@ -66,13 +66,13 @@ void socket_text(const struct sockaddr *address, char text[SOCKET_TEXT_SIZE],
     }
 }
 
-void socket_peer(int fd, char text[SOCKET_TEXT_SIZE], char host[SOCKET_HOST_SIZE])
+void socket_format_peer(int fd, char text[SOCKET_TEXT_SIZE], char host[SOCKET_HOST_SIZE])
 {
     struct sockaddr_storage from = {.ss_family = AF_UNSPEC};
     socklen_t size = sizeof from;
 
     (void)getpeername(fd, (struct sockaddr *)&from, &size);
-    socket_text((struct sockaddr *)&from, text, host);
+    socket_format_address((struct sockaddr *)&from, text, host);
     if (from.ss_family == AF_UNIX) {
         memcpy(text, "unix", sizeof "unix");
     }

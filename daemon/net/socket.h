@@ -15,7 +15,7 @@ enum {
 
 /* Limits the TCP segment size in both directions, so that the packets fit every network. Call it
  * before the connection is made, or on the listener. */
-int socket_limit_segments(int fd);
+int socket_limit_segment_size(int fd);
 /* Sets the options of a socket between members: the segment limit, no delay, keepalive, and a
  * timeout of `user_timeout_ms` without an answer. Accepted connections inherit them from their
  * listener. */
@@ -23,9 +23,10 @@ int socket_tune(int fd, uint32_t user_timeout_ms);
 
 /* Formats an address as "10.0.0.1:7400" or "[::1]:7400", or "?" for other families. `host` gets the
  * address without the port, and may be NULL. */
-void socket_text(const struct sockaddr *address, char text[SOCKET_TEXT_SIZE],
-                 char host[SOCKET_HOST_SIZE]);
-/* Formats the address of a socket's peer as socket_text() does. A Unix socket gives "unix". */
-void socket_peer(int fd, char text[SOCKET_TEXT_SIZE], char host[SOCKET_HOST_SIZE]);
+void socket_format_address(const struct sockaddr *address, char text[SOCKET_TEXT_SIZE],
+                           char host[SOCKET_HOST_SIZE]);
+/* Formats the address of a socket's peer as socket_format_address() does. A Unix socket gives
+ * "unix". */
+void socket_format_peer(int fd, char text[SOCKET_TEXT_SIZE], char host[SOCKET_HOST_SIZE]);
 
 #endif

@@ -44,16 +44,17 @@ struct tls_files {
     const char *client_ca; /* HTTP clients need a certificate from it; NULL or "": they need none */
     const char *cluster;   /* name of the cluster, not empty */
     raft_id id;            /* of this node */
-    const struct tls_context *trust; /* its CAs replace `ca` and `client_ca`; may be NULL */
+    const struct tls_context
+        *reuse_cas_from; /* its CAs replace `ca` and `client_ca`; may be NULL */
 };
 
 enum tls_file { TLS_CERT, TLS_KEY, TLS_CA, TLS_CLIENT_CA, TLS_FILES };
 
-struct tls_times { /* seconds since 1970 */
+struct tls_validity_times { /* seconds since 1970 */
     /* The validity of this node's certificate together with its intermediate certificates. */
-    int64_t cert_from, cert_until;
-    int64_t ca_from, ca_until;           /* of the CA that expires first */
-    int64_t last_ca_from, last_ca_until; /* of the CA that expires last */
+    int64_t cert_valid_from, cert_expires_at;
+    int64_t first_ca_valid_from, first_ca_expires_at; /* of the CA that expires first */
+    int64_t last_ca_valid_from, last_ca_expires_at;   /* of the CA that expires last */
 };
 
 /* Creates a context from the PEM files. The certificate has to name this node, allow both ends of a
@@ -64,7 +65,7 @@ int tls_context_new(const struct tls_files *files, struct tls_context **out, enu
                     struct buf *why);
 /* Returns the node id named in the certificate at `cert_path`, for any cluster, or 0 if there is
  * none. Verifies nothing. */
-raft_id tls_node_id(const char *cert_path);
+raft_id tls_read_cert_node_id(const char *cert_path);
 struct tls_context *tls_context_ref(struct tls_context *x);
 void tls_context_unref(struct tls_context *x); /* NULL is allowed */
 /* Returns true if both contexts were created from the same certificates, and so with the same
@@ -72,14 +73,14 @@ void tls_context_unref(struct tls_context *x); /* NULL is allowed */
 bool tls_context_equals(const struct tls_context *a, const struct tls_context *b);
 /* Returns a hash of the content of one of the context's files, or 0 if `x` is NULL or has no such
  * file. */
-uint64_t tls_context_digest(const struct tls_context *x, enum tls_file file);
-struct tls_times tls_context_times(const struct tls_context *x);
-bool tls_context_has_signer_of(const struct tls_context *x, const struct tls_context *other);
+uint64_t tls_context_file_hash(const struct tls_context *x, enum tls_file file);
+struct tls_validity_times tls_context_validity_times(const struct tls_context *x);
+bool tls_context_has_same_signer(const struct tls_context *x, const struct tls_context *other);
 /* Returns true if the certificate of `other` has a host name or an address that the certificate of
  * `x` lacks. */
 bool tls_context_lacks_hosts_of(const struct tls_context *x, const struct tls_context *other);
 /* true if it has TLS_PREPARED; NULL is allowed */
-bool tls_context_is_prepared(const struct tls_context *x);
+bool tls_context_made_by_raftctl(const struct tls_context *x);
 /* Returns why peers with the same CAs would refuse our certificate now, or NULL if they would
  * accept it. */
 const char *tls_context_verify_error(const struct tls_context *x);
@@ -103,7 +104,7 @@ bool tls_name_is_valid_host(const char *cluster);
 
 /* ---- Session ---- */
 
-enum tls_end {
+enum tls_role {
     TLS_DIALS,   /* dials a member */
     TLS_ACCEPTS, /* is dialled by a member */
     TLS_SERVES,  /* serves HTTP clients */
@@ -111,7 +112,7 @@ enum tls_end {
 
 struct tls;
 
-struct tls *tls_new(struct tls_context *x, int fd, enum tls_end end);
+struct tls *tls_new(struct tls_context *x, int fd, enum tls_role end);
 void tls_destroy(struct tls *t); /* NULL is allowed. A static libssl has the name tls_free. */
 /* Lets ALPN choose h2 if the client does not offer http/1.1. Call it before the handshake of a
  * TLS_SERVES session. */
@@ -133,20 +134,20 @@ bool tls_is_amid_record(const struct tls *t); /* only a part of a record has arr
 bool tls_wants_write(const struct tls *t);
 /* Sends the TLS shutdown alert, when nothing more will be written. A failure is ignored, because
  * frames show their own end. */
-void tls_finish(struct tls *t);
+void tls_send_close_notify(struct tls *t);
 
 /* Returns what the peer did wrong after -RD_ETLS, as a phrase that follows its name: "shows no
  * certificate". */
 const char *tls_why(const struct tls *t);
-struct peer_dial_failure tls_signs(const struct tls *t);
+struct peer_dial_failure tls_failure_signs(const struct tls *t);
 /* Returns true if the peer did not speak TLS at all, and so may understand plain text. */
-bool tls_is_plain(const struct tls *t);
+bool tls_peer_is_plaintext(const struct tls *t);
 /* Returns true if a raftd has dialled us and refused our certificate, because it trusts another
  * CA. */
-bool tls_is_foreign(const struct tls *t);
+bool tls_peer_trusts_other_ca(const struct tls *t);
 /* Returns true if these are the first bytes of a raftd that dials with TLS. Other clients offer
  * other ALPN protocols. */
-bool tls_is_dial_of_member(const uint8_t *data, size_t size);
+bool tls_is_raftd_client_hello(const uint8_t *data, size_t size);
 
 raft_id tls_peer_id(const struct tls *t); /* the id in its certificate, of any cluster; 0 if none */
 /* Checks, after the handshake, that the peer's certificate names node `id` of our cluster. Returns
@@ -155,6 +156,6 @@ int tls_peer_check(const struct tls *t, raft_id id, char *why, size_t why_size);
 /* Returns true if the context `x` also accepts the peer's certificate, or the handshake is not
  * finished. Expiry counts only for HTTP clients, so that a reload does not cut off all members at
  * once. */
-bool tls_is_accepted_by(const struct tls *t, const struct tls_context *x);
+bool tls_peer_is_trusted_by(const struct tls *t, const struct tls_context *x);
 
 #endif

@@ -75,7 +75,7 @@ static int file_digest(const char *path, uint64_t *digest, struct buf *why)
 
 /* Returns -RD_ECONFIG if an interrupted raftctl command has left the file UNFINISHED beside the
  * certificate. If raftd ran anyway, raftctl init could later replace the identity of a member. */
-static int check_finished(const char *cert, struct buf *why)
+static int check_no_unfinished_flag(const char *cert, struct buf *why)
 {
     const char *slash = strrchr(cert, '/');
     struct buf flag_path = BUF_INIT;
@@ -92,20 +92,22 @@ static int check_finished(const char *cert, struct buf *why)
 
 static int load_cert(struct tls_context *x, const struct tls_files *files, struct buf *why)
 {
-    if (check_finished(files->cert, why) || file_digest(files->cert, &x->digests[TLS_CERT], why)) {
+    if (check_no_unfinished_flag(files->cert, why) ||
+        file_digest(files->cert, &x->file_hashes[TLS_CERT], why)) {
         return -RD_ECONFIG;
     }
-    if (SSL_CTX_use_certificate_chain_file(x->ctx, files->cert) != 1) {
+    if (SSL_CTX_use_certificate_chain_file(x->peer_ctx, files->cert) != 1) {
         return buf_fail(why, -RD_ECONFIG, "%s holds no certificate that can be used: %s",
                         files->cert, openssl_reason());
     }
-    const ASN1_BIT_STRING *key = X509_get0_pubkey_bitstr(SSL_CTX_get0_certificate(x->ctx));
-    x->digests[TLS_KEY] = hash64(0, ASN1_STRING_get0_data(key), (size_t)ASN1_STRING_length(key));
+    const ASN1_BIT_STRING *key = X509_get0_pubkey_bitstr(SSL_CTX_get0_certificate(x->peer_ctx));
+    x->file_hashes[TLS_KEY] =
+        hash64(0, ASN1_STRING_get0_data(key), (size_t)ASN1_STRING_length(key));
     return 0;
 }
 
 /* Refuses OpenSSL's request for a password, because raftd cannot ask for one. */
-int tls_no_password(char *text, int size, int writing, void *asked)
+int tls_refuse_password_prompt(char *text, int size, int writing, void *asked)
 {
     (void)text;
     (void)size;
@@ -116,19 +118,19 @@ int tls_no_password(char *text, int size, int writing, void *asked)
     return -1;
 }
 
-raft_id tls_node_id(const char *cert_path)
+raft_id tls_read_cert_node_id(const char *cert_path)
 {
     /* It must not wait for the writer of a pipe. */
     const int fd = open(cert_path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
     struct stat st;
     const bool is_file = fd >= 0 && fstat(fd, &st) == 0 && S_ISREG(st.st_mode);
     BIO *in = is_file ? BIO_new_fd(fd, BIO_NOCLOSE) : NULL;
-    X509 *cert = in ? PEM_read_bio_X509_AUX(in, NULL, tls_no_password, NULL) : NULL;
+    X509 *cert = in ? PEM_read_bio_X509_AUX(in, NULL, tls_refuse_password_prompt, NULL) : NULL;
     char uri[TLS_URI_SIZE] = "";
     uint64_t id = 0;
 
     if (cert) {
-        tls_name_of(cert, uri);
+        tls_get_cert_uri(cert, uri);
     }
     X509_free(cert);
     BIO_free(in);
@@ -138,7 +140,7 @@ raft_id tls_node_id(const char *cert_path)
                                                                                     : 0;
 }
 
-static int check_key_mode(const char *path, struct buf *why)
+static int check_key_permissions(const char *path, struct buf *why)
 {
     struct stat st;
     int fd = file_open(path, why);
@@ -151,7 +153,7 @@ static int check_key_mode(const char *path, struct buf *why)
     if (rc == 0 && st.st_mode & (S_IROTH | S_IWOTH)) {
         return buf_fail(why, -RD_ECONFIG,
                         "%s may be read or written by every user; take that away: chmod o-rwx %s",
-                        path, shell_path(path).text);
+                        path, shell_quote_path(path).text);
     }
     return 0;
 }
@@ -166,7 +168,7 @@ static int use_matching_key(SSL_CTX *ctx, const char *path)
     EVP_PKEY *key;
 
     while (file && rc != 1 &&
-           (key = PEM_read_bio_PrivateKey(file, NULL, tls_no_password, &asked))) {
+           (key = PEM_read_bio_PrivateKey(file, NULL, tls_refuse_password_prompt, &asked))) {
         rc = X509_check_private_key(SSL_CTX_get0_certificate(ctx), key) == 1
                  ? SSL_CTX_use_PrivateKey(ctx, key)
                  : 0;
@@ -181,25 +183,25 @@ static int load_key(struct tls_context *x, const struct tls_files *files, struct
 {
     bool asked = false;
 
-    if (check_key_mode(files->key, why)) {
+    if (check_key_permissions(files->key, why)) {
         return -RD_ECONFIG;
     }
-    if (use_matching_key(x->ctx, files->key) == 1) {
+    if (use_matching_key(x->peer_ctx, files->key) == 1) {
         return 0;
     }
     /* The first key shows what is wrong. */
-    SSL_CTX_set_default_passwd_cb(x->ctx, tls_no_password);
-    SSL_CTX_set_default_passwd_cb_userdata(x->ctx, &asked);
-    int rc = SSL_CTX_use_PrivateKey_file(x->ctx, files->key, SSL_FILETYPE_PEM);
-    SSL_CTX_set_default_passwd_cb_userdata(x->ctx, NULL);
-    SSL_CTX_set_default_passwd_cb(x->ctx, NULL);
+    SSL_CTX_set_default_passwd_cb(x->peer_ctx, tls_refuse_password_prompt);
+    SSL_CTX_set_default_passwd_cb_userdata(x->peer_ctx, &asked);
+    int rc = SSL_CTX_use_PrivateKey_file(x->peer_ctx, files->key, SSL_FILETYPE_PEM);
+    SSL_CTX_set_default_passwd_cb_userdata(x->peer_ctx, NULL);
+    SSL_CTX_set_default_passwd_cb(x->peer_ctx, NULL);
     if (asked) {
         buf_printf(why,
                    "%s is protected by a password, which raftd cannot enter; save the "
                    "key without one, readable by raftd only",
                    files->key);
     } else if ((rc != 1 && ERR_GET_LIB(ERR_peek_error()) == ERR_LIB_X509) ||
-               (rc == 1 && SSL_CTX_check_private_key(x->ctx) != 1)) {
+               (rc == 1 && SSL_CTX_check_private_key(x->peer_ctx) != 1)) {
         buf_printf(why, "%s is not the key of the certificate in %s", files->key, files->cert);
     } else if (rc != 1) {
         buf_printf(why, "%s holds no private key that can be used: %s", files->key,
@@ -222,12 +224,13 @@ static int load_trusted_cas(SSL_CTX *ctx, const char *path, uint64_t *digest, st
 
 static int load_ca(struct tls_context *x, const struct tls_files *files, struct buf *why)
 {
-    if (files->trust) {
-        SSL_CTX_set1_cert_store(x->ctx, SSL_CTX_get_cert_store(files->trust->ctx));
-        x->digests[TLS_CA] = files->trust->digests[TLS_CA];
+    if (files->reuse_cas_from) {
+        SSL_CTX_set1_cert_store(x->peer_ctx,
+                                SSL_CTX_get_cert_store(files->reuse_cas_from->peer_ctx));
+        x->file_hashes[TLS_CA] = files->reuse_cas_from->file_hashes[TLS_CA];
         return 0;
     }
-    return load_trusted_cas(x->ctx, files->ca, &x->digests[TLS_CA], why);
+    return load_trusted_cas(x->peer_ctx, files->ca, &x->file_hashes[TLS_CA], why);
 }
 
 /* ---- Checks ---- */
@@ -265,15 +268,15 @@ static bool is_trusted_ca(const SSL_CTX *ctx, const X509 *cert)
 
 /* Verifies the signatures again only if the chain has expired or lost a trusted CA, because
  * verifying those of thousands of connections would block the loop. */
-bool tls_context_accepts(const struct tls_context *x, const SSL *ssl, enum tls_end end)
+bool tls_context_accepts_peer(const struct tls_context *x, const SSL *ssl, enum tls_role end)
 {
-    const SSL_CTX *ctx = end == TLS_SERVES ? x->web : x->ctx;
+    const SSL_CTX *ctx = end == TLS_SERVES ? x->https_ctx : x->peer_ctx;
     STACK_OF(X509) *chain = SSL_get0_verified_chain(ssl);
     bool is_intact = true;
 
     for (int i = 0; is_intact && i < sk_X509_num(chain); i++) {
         const X509 *cert = sk_X509_value(chain, i);
-        is_intact = tls_is_future(X509_get0_notAfter(cert)) &&
+        is_intact = tls_time_is_in_future(X509_get0_notAfter(cert)) &&
                     (is_trusted_ca(ctx, cert) || !is_trusted_ca(SSL_get_SSL_CTX(ssl), cert));
     }
     if (is_intact) {
@@ -289,19 +292,19 @@ bool tls_context_accepts(const struct tls_context *x, const SSL *ssl, enum tls_e
 /* Verifies our own certificate as a peer would, and returns OpenSSL's X509_V_... result. Expiry is
  * checked only with `now`, and not at the start: raftd also starts with a wrong clock or an expired
  * certificate, and can get another one later. */
-static int verify(const struct tls_context *x, bool now)
+static int verify_own_certificate(const struct tls_context *x, bool now)
 {
-    X509 *cert = SSL_CTX_get0_certificate(x->ctx);
+    X509 *cert = SSL_CTX_get0_certificate(x->peer_ctx);
     STACK_OF(X509) *chain = NULL;
 
-    (void)SSL_CTX_get0_chain_certs(x->ctx, &chain);
-    int error = verify_chain(x->ctx, cert, chain, X509_PURPOSE_SSL_SERVER, now);
-    return error ? error : verify_chain(x->ctx, cert, chain, X509_PURPOSE_SSL_CLIENT, now);
+    (void)SSL_CTX_get0_chain_certs(x->peer_ctx, &chain);
+    int error = verify_chain(x->peer_ctx, cert, chain, X509_PURPOSE_SSL_SERVER, now);
+    return error ? error : verify_chain(x->peer_ctx, cert, chain, X509_PURPOSE_SSL_CLIENT, now);
 }
 
 const char *tls_context_verify_error(const struct tls_context *x)
 {
-    int error = verify(x, true);
+    int error = verify_own_certificate(x, true);
 
     ERR_clear_error();
     return error == X509_V_OK ? NULL : X509_verify_cert_error_string(error);
@@ -313,13 +316,13 @@ struct peer_tls tls_context_hello_info(const struct tls_context *x, int64_t now)
 {
     struct peer_tls info = x->hello_info;
 
-    if (now < x->times.cert_from) {
+    if (now < x->validity.cert_valid_from) {
         info.fault = PEER_TLS_EARLY;
-    } else if (now >= x->times.ca_until &&
-               (x->times.cert_until == x->times.ca_until ||
-                (now < x->times.cert_until && tls_context_verify_error(x)))) {
+    } else if (now >= x->validity.first_ca_expires_at &&
+               (x->validity.cert_expires_at == x->validity.first_ca_expires_at ||
+                (now < x->validity.cert_expires_at && tls_context_verify_error(x)))) {
         info.fault = PEER_TLS_CA_EXPIRED;
-    } else if (now >= x->times.cert_until) {
+    } else if (now >= x->validity.cert_expires_at) {
         info.fault = PEER_TLS_EXPIRED;
     }
     return info;
@@ -327,7 +330,7 @@ struct peer_tls tls_context_hello_info(const struct tls_context *x, int64_t now)
 
 static int check_chain(const struct tls_context *x, const struct tls_files *files, struct buf *why)
 {
-    int error = verify(x, false);
+    int error = verify_own_certificate(x, false);
 
     if (error == X509_V_ERR_INVALID_PURPOSE) {
         buf_printf(why,
@@ -341,13 +344,14 @@ static int check_chain(const struct tls_context *x, const struct tls_files *file
     return error == X509_V_OK ? 0 : -RD_ECONFIG;
 }
 
-static int check_name(const struct tls_context *x, const struct tls_files *files, struct buf *why)
+static int check_cert_names_this_node(const struct tls_context *x, const struct tls_files *files,
+                                      struct buf *why)
 {
     char uri[TLS_URI_SIZE];
     char what[TLS_WHY_SIZE + TLS_URI_SIZE];
 
-    tls_name_of(SSL_CTX_get0_certificate(x->ctx), uri);
-    if (tls_name_check(uri, x->prefix, x->id, what, sizeof what)) {
+    tls_get_cert_uri(SSL_CTX_get0_certificate(x->peer_ctx), uri);
+    if (tls_name_check(uri, x->cluster_uri_prefix, x->id, what, sizeof what)) {
         return buf_fail(why, -RD_ECONFIG, "%s %s (cluster.name and node.id)", files->cert, what);
     }
     return 0;
@@ -362,8 +366,8 @@ static unsigned char web_protocol[] = "\x08" TLS_ALPN_WEB;
 
 /* Selects our ALPN protocol on the accepting side, and refuses all others. If the peer offers none,
  * tls_handshake() detects that. */
-static int choose_protocol(SSL *ssl, const unsigned char **out, unsigned char *out_size,
-                           const unsigned char *offered, unsigned int offered_size, void *arg)
+static int choose_alpn_protocol(SSL *ssl, const unsigned char **out, unsigned char *out_size,
+                                const unsigned char *offered, unsigned int offered_size, void *arg)
 {
     const unsigned char *ours = SSL_get_app_data(ssl) ? SSL_get_app_data(ssl) : arg;
     unsigned int size = (unsigned int)strlen((const char *)ours);
@@ -391,7 +395,7 @@ static void set_protocol_options(SSL_CTX *ctx, unsigned char *protocol)
     /* Otherwise SSL_read() does not return while a peer sends nothing but key updates. */
     (void)SSL_CTX_clear_mode(ctx, SSL_MODE_AUTO_RETRY);
     SSL_CTX_set_read_ahead(ctx, 0); /* tls_pending() depends on this */
-    SSL_CTX_set_alpn_select_cb(ctx, choose_protocol, protocol);
+    SSL_CTX_set_alpn_select_cb(ctx, choose_alpn_protocol, protocol);
 }
 
 static void require_certificate(SSL_CTX *ctx)
@@ -407,33 +411,35 @@ static void open_web_context(struct tls_context *x)
 {
     STACK_OF(X509) *chain = NULL;
 
-    x->web = SSL_CTX_new(TLS_server_method());
-    rd_assert(x->web);
-    set_protocol_options(x->web, web_protocol);
-    (void)SSL_CTX_set_mode(x->web, SSL_MODE_RELEASE_BUFFERS);
-    (void)SSL_CTX_get0_chain_certs(x->ctx, &chain);
-    rd_assert(SSL_CTX_use_cert_and_key(x->web, SSL_CTX_get0_certificate(x->ctx),
-                                       SSL_CTX_get0_privatekey(x->ctx), chain, 1) == 1);
-    rd_assert(SSL_CTX_set1_chain_cert_store(x->web, SSL_CTX_get_cert_store(x->ctx)) == 1);
+    x->https_ctx = SSL_CTX_new(TLS_server_method());
+    rd_assert(x->https_ctx);
+    set_protocol_options(x->https_ctx, web_protocol);
+    (void)SSL_CTX_set_mode(x->https_ctx, SSL_MODE_RELEASE_BUFFERS);
+    (void)SSL_CTX_get0_chain_certs(x->peer_ctx, &chain);
+    rd_assert(SSL_CTX_use_cert_and_key(x->https_ctx, SSL_CTX_get0_certificate(x->peer_ctx),
+                                       SSL_CTX_get0_privatekey(x->peer_ctx), chain, 1) == 1);
+    rd_assert(SSL_CTX_set1_chain_cert_store(x->https_ctx, SSL_CTX_get_cert_store(x->peer_ctx)) ==
+              1);
 }
 
 static int load_client_ca(struct tls_context *x, const struct tls_files *files, struct buf *why)
 {
-    if (files->trust ? !files->trust->digests[TLS_CLIENT_CA]
-                     : !files->client_ca || !*files->client_ca) {
+    if (files->reuse_cas_from ? !files->reuse_cas_from->file_hashes[TLS_CLIENT_CA]
+                              : !files->client_ca || !*files->client_ca) {
         return 0;
     }
-    require_certificate(x->web);
-    if (files->trust) {
-        SSL_CTX_set1_cert_store(x->web, SSL_CTX_get_cert_store(files->trust->web));
-        x->digests[TLS_CLIENT_CA] = files->trust->digests[TLS_CLIENT_CA];
+    require_certificate(x->https_ctx);
+    if (files->reuse_cas_from) {
+        SSL_CTX_set1_cert_store(x->https_ctx,
+                                SSL_CTX_get_cert_store(files->reuse_cas_from->https_ctx));
+        x->file_hashes[TLS_CLIENT_CA] = files->reuse_cas_from->file_hashes[TLS_CLIENT_CA];
         return 0;
     }
-    return load_trusted_cas(x->web, files->client_ca, &x->digests[TLS_CLIENT_CA], why);
+    return load_trusted_cas(x->https_ctx, files->client_ca, &x->file_hashes[TLS_CLIENT_CA], why);
 }
 
-static int load_all(struct tls_context *x, const struct tls_files *files, enum tls_file *which,
-                    struct buf *why)
+static int load_and_check_files(struct tls_context *x, const struct tls_files *files,
+                                enum tls_file *which, struct buf *why)
 {
     static int (*const steps[])(struct tls_context *, const struct tls_files *, struct buf *) = {
         [TLS_CERT] = load_cert, [TLS_KEY] = load_key, [TLS_CA] = load_ca};
@@ -446,7 +452,7 @@ static int load_all(struct tls_context *x, const struct tls_files *files, enum t
         }
     }
     *which = TLS_CERT;
-    if (check_chain(x, files, why) || check_name(x, files, why)) {
+    if (check_chain(x, files, why) || check_cert_names_this_node(x, files, why)) {
         return -RD_ECONFIG;
     }
     open_web_context(x);
@@ -460,12 +466,13 @@ static struct tls_context *open_context(const char *cluster, raft_id id)
 
     x->refs = 1;
     x->id = id;
-    tls_name_prefix(cluster, x->prefix);
-    x->ctx = SSL_CTX_new(TLS_method());
-    rd_assert(x->ctx);
-    set_protocol_options(x->ctx, member_protocol);
-    require_certificate(x->ctx);
-    rd_assert(SSL_CTX_set_alpn_protos(x->ctx, member_protocol, sizeof member_protocol - 1) == 0);
+    tls_cluster_uri_prefix(cluster, x->cluster_uri_prefix);
+    x->peer_ctx = SSL_CTX_new(TLS_method());
+    rd_assert(x->peer_ctx);
+    set_protocol_options(x->peer_ctx, member_protocol);
+    require_certificate(x->peer_ctx);
+    rd_assert(SSL_CTX_set_alpn_protos(x->peer_ctx, member_protocol, sizeof member_protocol - 1) ==
+              0);
     return x;
 }
 
@@ -477,60 +484,61 @@ int tls_context_new(const struct tls_files *files, struct tls_context **out, enu
         return -RD_ECONFIG;
     }
     struct tls_context *x = open_context(files->cluster, files->id);
-    int code = load_all(x, files, which, why);
+    int code = load_and_check_files(x, files, which, why);
     ERR_clear_error();
     if (code) {
         tls_context_unref(x);
         return code;
     }
-    tls_facts_record(x);
+    tls_record_validity_and_cas(x);
     *out = x;
     return 0;
 }
 
-static bool use_objects(const struct tls_context *x, const struct tls_objects *from)
+static bool install_cert_key_and_cas(const struct tls_context *x,
+                                     const struct tls_credentials *from)
 {
-    bool is_used =
-        SSL_CTX_use_cert_and_key(x->ctx, sk_X509_value(from->chain, 0), from->key, NULL, 1) == 1;
+    bool is_used = SSL_CTX_use_cert_and_key(x->peer_ctx, sk_X509_value(from->chain, 0), from->key,
+                                            NULL, 1) == 1;
 
     for (int i = 1; is_used && i < sk_X509_num(from->chain); i++) {
-        is_used = SSL_CTX_add1_chain_cert(x->ctx, sk_X509_value(from->chain, i)) == 1;
+        is_used = SSL_CTX_add1_chain_cert(x->peer_ctx, sk_X509_value(from->chain, i)) == 1;
     }
     for (int i = 0; is_used && i < sk_X509_num(from->ca); i++) {
-        is_used =
-            X509_STORE_add_cert(SSL_CTX_get_cert_store(x->ctx), sk_X509_value(from->ca, i)) == 1;
+        is_used = X509_STORE_add_cert(SSL_CTX_get_cert_store(x->peer_ctx),
+                                      sk_X509_value(from->ca, i)) == 1;
     }
     return is_used;
 }
 
-static bool take_objects(const struct tls_context *x, const struct tls_objects *from,
-                         struct buf *why)
+static bool install_and_verify_objects(const struct tls_context *x,
+                                       const struct tls_credentials *from, struct buf *why)
 {
     const struct tls_files words = {.cert = "it"};
 
-    if (!use_objects(x, from)) {
+    if (!install_cert_key_and_cas(x, from)) {
         buf_put_str(why, openssl_reason());
         return false;
     }
-    int error = verify(x, false);
+    int error = verify_own_certificate(x, false);
     if (error != X509_V_OK) {
         buf_put_str(why, X509_verify_cert_error_string(error));
         return false;
     }
-    return check_name(x, &words, why) == 0;
+    return check_cert_names_this_node(x, &words, why) == 0;
 }
 
-struct tls_context *tls_context_from(const struct tls_objects *from, struct buf *why)
+struct tls_context *tls_context_from_objects(const struct tls_credentials *from, struct buf *why)
 {
     struct tls_context *x = open_context(from->cluster, from->id);
-    bool is_taken = take_objects(x, from, why);
+    bool is_taken = install_and_verify_objects(x, from, why);
 
     ERR_clear_error();
     if (!is_taken) {
         tls_context_unref(x);
         return NULL;
     }
-    tls_facts_record(x);
+    tls_record_validity_and_cas(x);
     return x;
 }
 
@@ -543,23 +551,23 @@ struct tls_context *tls_context_ref(struct tls_context *x)
 void tls_context_unref(struct tls_context *x)
 {
     if (x && --x->refs == 0) {
-        SSL_CTX_free(x->ctx);
-        SSL_CTX_free(x->web);
+        SSL_CTX_free(x->peer_ctx);
+        SSL_CTX_free(x->https_ctx);
         mem_free(x);
     }
 }
 
 bool tls_context_equals(const struct tls_context *a, const struct tls_context *b)
 {
-    return memcmp(a->digests, b->digests, sizeof a->digests) == 0;
+    return memcmp(a->file_hashes, b->file_hashes, sizeof a->file_hashes) == 0;
 }
 
-uint64_t tls_context_digest(const struct tls_context *x, enum tls_file file)
+uint64_t tls_context_file_hash(const struct tls_context *x, enum tls_file file)
 {
-    return x ? x->digests[file] : 0;
+    return x ? x->file_hashes[file] : 0;
 }
 
-bool tls_context_is_prepared(const struct tls_context *x)
+bool tls_context_made_by_raftctl(const struct tls_context *x)
 {
-    return x && tls_is_prepared(SSL_CTX_get0_certificate(x->ctx));
+    return x && tls_cert_made_by_raftctl(SSL_CTX_get0_certificate(x->peer_ctx));
 }

@@ -34,62 +34,63 @@ X509 *tls_issuer_of(X509 *cert, const STACK_OF(X509) * known)
     return found;
 }
 
-static X509_STORE *store_of(const struct tls_context *x, enum tls_file file)
+static X509_STORE *ca_store_for_file(const struct tls_context *x, enum tls_file file)
 {
-    return SSL_CTX_get_cert_store(file == TLS_CLIENT_CA ? x->web : x->ctx);
+    return SSL_CTX_get_cert_store(file == TLS_CLIENT_CA ? x->https_ctx : x->peer_ctx);
 }
 
-/* Returns all CA certificates of one of the context's files. Free the result with free_all(). */
-static STACK_OF(X509) * cas_in(const struct tls_context *x, enum tls_file file)
+/* Returns all CA certificates of one of the context's files. Free the result with
+ * free_certificate_list(). */
+static STACK_OF(X509) * list_ca_certificates(const struct tls_context *x, enum tls_file file)
 {
-    STACK_OF(X509) *all = X509_STORE_get1_all_certs(store_of(x, file));
+    STACK_OF(X509) *all = X509_STORE_get1_all_certs(ca_store_for_file(x, file));
 
     rd_assert(all);
     return all;
 }
 
-static void free_all(STACK_OF(X509) * all)
+static void free_certificate_list(STACK_OF(X509) * all)
 {
     sk_X509_pop_free(all, X509_free);
 }
 
 /* ---- Times ---- */
 
-static int64_t seconds_of(const ASN1_TIME *time)
+static int64_t asn1_time_to_seconds(const ASN1_TIME *time)
 {
     struct tm tm;
 
     return ASN1_TIME_to_tm(time, &tm) == 1 ? (int64_t)timegm(&tm) : 0;
 }
 
-bool tls_is_future(const ASN1_TIME *when)
+bool tls_time_is_in_future(const ASN1_TIME *when)
 {
-    return seconds_of(when) > (int64_t)(mono_wall_ms() / 1000);
+    return asn1_time_to_seconds(when) > (int64_t)(mono_wall_ms() / 1000);
 }
 
-static void record_cert_times(struct tls_times *t, const X509 *cert)
+static void record_cert_times(struct tls_validity_times *t, const X509 *cert)
 {
-    int64_t from = seconds_of(X509_get0_notBefore(cert));
-    int64_t until = seconds_of(X509_get0_notAfter(cert));
+    int64_t from = asn1_time_to_seconds(X509_get0_notBefore(cert));
+    int64_t until = asn1_time_to_seconds(X509_get0_notAfter(cert));
 
-    t->cert_from = from > t->cert_from ? from : t->cert_from;
-    t->cert_until = until < t->cert_until ? until : t->cert_until;
+    t->cert_valid_from = from > t->cert_valid_from ? from : t->cert_valid_from;
+    t->cert_expires_at = until < t->cert_expires_at ? until : t->cert_expires_at;
 }
 
-static void record_cas(struct tls_context *x, const STACK_OF(X509) * trusted)
+static void record_ca_times_and_ids(struct tls_context *x, const STACK_OF(X509) * trusted)
 {
     for (int i = 0; i < sk_X509_num(trusted); i++) {
         const X509 *ca = sk_X509_value(trusted, i);
-        const int64_t from = seconds_of(X509_get0_notBefore(ca));
-        const int64_t until = seconds_of(X509_get0_notAfter(ca));
+        const int64_t from = asn1_time_to_seconds(X509_get0_notBefore(ca));
+        const int64_t until = asn1_time_to_seconds(X509_get0_notAfter(ca));
 
-        if (until < x->times.ca_until) {
-            x->times.ca_from = from;
-            x->times.ca_until = until;
+        if (until < x->validity.first_ca_expires_at) {
+            x->validity.first_ca_valid_from = from;
+            x->validity.first_ca_expires_at = until;
         }
-        if (until > x->times.last_ca_until) {
-            x->times.last_ca_from = from;
-            x->times.last_ca_until = until;
+        if (until > x->validity.last_ca_expires_at) {
+            x->validity.last_ca_valid_from = from;
+            x->validity.last_ca_expires_at = until;
         }
         if (sk_X509_num(trusted) <= PEER_TRUSTS_MAX) {
             x->hello_info.trusted_cas[i] = tls_ca_id(ca);
@@ -97,43 +98,46 @@ static void record_cas(struct tls_context *x, const STACK_OF(X509) * trusted)
     }
 }
 
-void tls_facts_record(struct tls_context *x)
+void tls_record_validity_and_cas(struct tls_context *x)
 {
-    STACK_OF(X509) *trusted = cas_in(x, TLS_CA), *chain = NULL;
-    X509 *cert = SSL_CTX_get0_certificate(x->ctx);
+    STACK_OF(X509) *trusted = list_ca_certificates(x, TLS_CA), *chain = NULL;
+    X509 *cert = SSL_CTX_get0_certificate(x->peer_ctx);
 
-    x->times = (struct tls_times){.cert_until = INT64_MAX, .ca_until = INT64_MAX};
-    record_cert_times(&x->times, cert);
-    (void)SSL_CTX_get0_chain_certs(x->ctx, &chain);
+    x->validity =
+        (struct tls_validity_times){.cert_expires_at = INT64_MAX, .first_ca_expires_at = INT64_MAX};
+    record_cert_times(&x->validity, cert);
+    (void)SSL_CTX_get0_chain_certs(x->peer_ctx, &chain);
     for (int i = 0; i < sk_X509_num(chain); i++) {
-        record_cert_times(&x->times, sk_X509_value(chain, i));
+        record_cert_times(&x->validity, sk_X509_value(chain, i));
     }
-    record_cas(x, trusted);
+    record_ca_times_and_ids(x, trusted);
     const X509 *signer = tls_issuer_of(cert, chain);
     signer = signer ? signer : tls_issuer_of(cert, trusted);
-    x->hello_info.signer = signer ? tls_ca_id(signer) : 0;
-    x->hello_info.valid_from = (uint64_t)x->times.cert_from;
-    x->hello_info.valid_until = x->times.cert_until > 0 ? (uint64_t)x->times.cert_until : 0;
-    free_all(trusted);
+    x->hello_info.signer_ca_id = signer ? tls_ca_id(signer) : 0;
+    x->hello_info.valid_from = (uint64_t)x->validity.cert_valid_from;
+    x->hello_info.valid_until =
+        x->validity.cert_expires_at > 0 ? (uint64_t)x->validity.cert_expires_at : 0;
+    free_certificate_list(trusted);
 }
 
-struct tls_times tls_context_times(const struct tls_context *x)
+struct tls_validity_times tls_context_validity_times(const struct tls_context *x)
 {
-    return x->times;
+    return x->validity;
 }
 
 /* ---- Comparing an old and a new context ---- */
 
-bool tls_context_has_signer_of(const struct tls_context *x, const struct tls_context *other)
+bool tls_context_has_same_signer(const struct tls_context *x, const struct tls_context *other)
 {
-    return x->hello_info.signer && x->hello_info.signer == other->hello_info.signer;
+    return x->hello_info.signer_ca_id &&
+           x->hello_info.signer_ca_id == other->hello_info.signer_ca_id;
 }
 
 bool tls_context_lacks_hosts_of(const struct tls_context *x, const struct tls_context *other)
 {
     struct buf lost = BUF_INIT;
-    const bool lacks = tls_put_hosts(SSL_CTX_get0_certificate(other->ctx),
-                                     SSL_CTX_get0_certificate(x->ctx), ",", &lost);
+    const bool lacks = tls_append_cert_hosts(SSL_CTX_get0_certificate(other->peer_ctx),
+                                             SSL_CTX_get0_certificate(x->peer_ctx), ",", &lost);
 
     buf_done(&lost);
     return lacks;
@@ -143,9 +147,9 @@ bool tls_context_lacks_hosts_of(const struct tls_context *x, const struct tls_co
 
 /* Returns true if our key can sign a TLS 1.3 handshake. That depends on OpenSSL's version and
  * configuration, so it is tested with a handshake in memory. */
-static bool can_sign(const struct tls_context *x)
+static bool can_key_sign_handshake(const struct tls_context *x)
 {
-    SSL *client = SSL_new(x->ctx), *server = SSL_new(x->ctx);
+    SSL *client = SSL_new(x->peer_ctx), *server = SSL_new(x->peer_ctx);
     BIO *near = NULL, *far = NULL;
 
     rd_assert(client && server && BIO_new_bio_pair(&near, 0, &far, 0) == 1);
@@ -162,10 +166,10 @@ static bool can_sign(const struct tls_context *x)
 
 bool tls_context_has_useless_key(const struct tls_context *x, struct buf *why)
 {
-    const EVP_PKEY *key = SSL_CTX_get0_privatekey(x->ctx);
+    const EVP_PKEY *key = SSL_CTX_get0_privatekey(x->peer_ctx);
     char curve[64];
 
-    if (can_sign(x)) {
+    if (can_key_sign_handshake(x)) {
         return false;
     }
     const bool has_curve = EVP_PKEY_get_group_name(key, curve, sizeof curve, NULL) == 1;
@@ -205,7 +209,7 @@ static bool store_has_revocations(X509_STORE *store)
 bool tls_context_ignores_revocations(const struct tls_context *x, enum tls_file file,
                                      struct buf *why)
 {
-    if (!store_has_revocations(store_of(x, file))) {
+    if (!store_has_revocations(ca_store_for_file(x, file))) {
         return false;
     }
     buf_put_str(why, "raftd ignores the revocation list in this file, and admits the "
@@ -223,7 +227,7 @@ static void put_subject(const char *before, const X509 *cert, struct buf *out)
 
 bool tls_context_has_needless_root(const struct tls_context *x, enum tls_file file, struct buf *why)
 {
-    STACK_OF(X509) *all = cas_in(x, file);
+    STACK_OF(X509) *all = list_ca_certificates(x, file);
     const X509 *root = NULL;
 
     for (int i = 0; !root && i < sk_X509_num(all); i++) {
@@ -237,6 +241,6 @@ bool tls_context_has_needless_root(const struct tls_context *x, enum tls_file fi
                              "If that is not intended, delete the upper one from the file");
         }
     }
-    free_all(all);
+    free_certificate_list(all);
     return root != NULL;
 }

@@ -16,7 +16,7 @@
 
 /* Returns true if the text is a raftd:// URI that fits our buffers and has only printable ASCII
  * characters. */
-static bool is_plain_uri(const unsigned char *text, size_t size)
+static bool is_valid_raftd_uri(const unsigned char *text, size_t size)
 {
     for (size_t i = 0; i < size; i++) {
         if (text[i] <= ' ' || text[i] > '~') {
@@ -27,7 +27,7 @@ static bool is_plain_uri(const unsigned char *text, size_t size)
            memcmp(text, TLS_SCHEME, strlen(TLS_SCHEME)) == 0;
 }
 
-void tls_name_of(X509 *cert, char uri[TLS_URI_SIZE])
+void tls_get_cert_uri(X509 *cert, char uri[TLS_URI_SIZE])
 {
     GENERAL_NAMES *names = X509_get_ext_d2i(cert, NID_subject_alt_name, NULL, NULL);
     int found = 0;
@@ -40,7 +40,7 @@ void tls_name_of(X509 *cert, char uri[TLS_URI_SIZE])
         }
         const unsigned char *text = ASN1_STRING_get0_data(name->d.uniformResourceIdentifier);
         size_t size = (size_t)ASN1_STRING_length(name->d.uniformResourceIdentifier);
-        if (is_plain_uri(text, size)) {
+        if (is_valid_raftd_uri(text, size)) {
             memcpy(uri, text, size);
             uri[size] = 0;
             found++;
@@ -52,7 +52,7 @@ void tls_name_of(X509 *cert, char uri[TLS_URI_SIZE])
     }
 }
 
-bool tls_is_prepared(const X509 *cert)
+bool tls_cert_made_by_raftctl(const X509 *cert)
 {
     const X509_NAME *subject = X509_get_subject_name(cert);
     const int at = X509_NAME_get_index_by_NID(subject, NID_organizationalUnitName, -1);
@@ -65,19 +65,19 @@ bool tls_is_prepared(const X509 *cert)
            memcmp(ASN1_STRING_get0_data(unit), TLS_PREPARED, strlen(TLS_PREPARED)) == 0;
 }
 
-static bool is_unreserved(char c)
+static bool is_unreserved_uri_char(char c)
 {
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
            strchr("-._~", c);
 }
 
-void tls_name_prefix(const char *cluster, char prefix[TLS_URI_SIZE])
+void tls_cluster_uri_prefix(const char *cluster, char prefix[TLS_URI_SIZE])
 {
     size_t size = strlen(TLS_SCHEME);
 
     memcpy(prefix, TLS_SCHEME, size);
     for (; *cluster && size + 8 < TLS_URI_SIZE; cluster++) {
-        if (is_unreserved(*cluster)) {
+        if (is_unreserved_uri_char(*cluster)) {
             prefix[size++] = *cluster;
         } else {
             size += (size_t)snprintf(prefix + size, TLS_URI_SIZE - size, "%%%02X",
@@ -95,7 +95,7 @@ bool tls_name_is_valid_host(const char *cluster)
 
     for (; *cluster; cluster++) {
         bool is_dot = *cluster == '.';
-        if (is_dot ? !in_label : !is_unreserved(*cluster) && *cluster != '%') {
+        if (is_dot ? !in_label : !is_unreserved_uri_char(*cluster) && *cluster != '%') {
             return false;
         }
         in_label = !is_dot;
@@ -122,14 +122,14 @@ int tls_name_check(const char *uri, const char *prefix, raft_id id, char *why, s
 
 /* ---- Host names, which only clients of HTTPS check ---- */
 
-static GENERAL_NAMES *names_of(const X509 *cert)
+static GENERAL_NAMES *get_subject_alt_names(const X509 *cert)
 {
     return cert ? X509_get_ext_d2i(cert, NID_subject_alt_name, NULL, NULL) : NULL;
 }
 
 /* Writes a certificate's alternative name as text. Returns false if it is neither a host name nor
  * an IP address. */
-static bool host_text(const GENERAL_NAME *name, char text[UNITS_HOST_SIZE])
+static bool format_alt_name_host(const GENERAL_NAME *name, char text[UNITS_HOST_SIZE])
 {
     if (name->type == GEN_DNS) {
         (void)snprintf(text, UNITS_HOST_SIZE, "%.*s", ASN1_STRING_length(name->d.dNSName),
@@ -148,21 +148,24 @@ static bool has_host(const GENERAL_NAMES *names, const char *host)
     char text[UNITS_HOST_SIZE];
 
     for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
-        if (host_text(sk_GENERAL_NAME_value(names, i), text) && strcasecmp(text, host) == 0) {
+        if (format_alt_name_host(sk_GENERAL_NAME_value(names, i), text) &&
+            strcasecmp(text, host) == 0) {
             return true;
         }
     }
     return false;
 }
 
-bool tls_put_hosts(const X509 *cert, const X509 *except, const char *between, struct buf *out)
+bool tls_append_cert_hosts(const X509 *cert, const X509 *except, const char *between,
+                           struct buf *out)
 {
-    GENERAL_NAMES *names = names_of(cert), *others = names_of(except);
+    GENERAL_NAMES *names = get_subject_alt_names(cert), *others = get_subject_alt_names(except);
     char text[UNITS_HOST_SIZE];
     bool has_any = false;
 
     for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
-        if (host_text(sk_GENERAL_NAME_value(names, i), text) && !has_host(others, text)) {
+        if (format_alt_name_host(sk_GENERAL_NAME_value(names, i), text) &&
+            !has_host(others, text)) {
             buf_printf(out, "%s%s", has_any ? between : "", text);
             has_any = true;
         }

@@ -25,18 +25,18 @@ enum tunnel_state {
 };
 
 struct tunnel {
-    TAILQ_ENTRY(tunnel) link;    /* in all->open or all->leaving */
-    TAILQ_ENTRY(tunnel) waiting; /* all->waiting, while is_waiting */
-    struct tunnels *all;
+    TAILQ_ENTRY(tunnel) list_entry;            /* in all->open or all->leaving */
+    TAILQ_ENTRY(tunnel) handshake_queue_entry; /* all->waiting, while awaits_handshake_step */
+    struct tunnels *tunnel_set;
     enum tunnel_state state;
-    bool is_waiting; /* for a step of its handshake */
-    bool in_ended;   /* the client sends no more */
+    bool awaits_handshake_step; /* for a step of its handshake */
+    bool has_input_ended;       /* the client sends no more */
     int fd;
     struct tls *tls;
-    struct event ready, deadline;
-    void (*changed)(void *arg);
+    struct event socket_event, deadline;
+    void (*on_state_change)(void *arg);
     void *arg;
-    char peer[SOCKET_TEXT_SIZE];
+    char peer_address[SOCKET_TEXT_SIZE];
     char host[SOCKET_HOST_SIZE];
 };
 TAILQ_HEAD(tunnel_list, tunnel);
@@ -44,75 +44,76 @@ TAILQ_HEAD(tunnel_list, tunnel);
 struct tunnels {
     struct event_base *base;
     struct tls_context *tls;
-    const char *plain_answer;
+    const char *answer_without_tls;
     bool has_http2;
-    struct tunnel_list open, leaving, waiting; /* oldest first */
-    uint32_t open_count, leaving_count;
-    uint64_t refused;
+    struct tunnel_list open, lingering, handshake_queue; /* oldest first */
+    uint32_t open_count, lingering_count;
+    uint64_t refused_count;
     struct log_limit log_limit;
 };
 
 /* ---- Events ---- */
 
-static void wait_for(struct tunnel *t, short what, event_callback_fn callback)
+static void wait_for_socket_event(struct tunnel *t, short what, event_callback_fn callback)
 {
-    rd_assert(!event_assign(&t->ready, t->all->base, t->fd, what, callback, t));
-    (void)event_add(&t->ready, NULL);
+    rd_assert(!event_assign(&t->socket_event, t->tunnel_set->base, t->fd, what, callback, t));
+    (void)event_add(&t->socket_event, NULL);
 }
 
-static void stop_waiting(struct tunnel *t)
+static void cancel_events_and_dequeue(struct tunnel *t)
 {
-    if (t->is_waiting) {
-        TAILQ_REMOVE(&t->all->waiting, t, waiting);
-        t->is_waiting = false;
+    if (t->awaits_handshake_step) {
+        TAILQ_REMOVE(&t->tunnel_set->handshake_queue, t, handshake_queue_entry);
+        t->awaits_handshake_step = false;
     }
-    (void)event_del(&t->ready);
+    (void)event_del(&t->socket_event);
     (void)event_del(&t->deadline);
 }
 
 static void enter_state(struct tunnel *t, enum tunnel_state state)
 {
-    stop_waiting(t);
+    cancel_events_and_dequeue(t);
     t->state = state;
-    t->changed(t->arg);
+    t->on_state_change(t->arg);
 }
 
 /* ---- Errors ---- */
 
 static void log_refused(struct tunnel *t, const char *why)
 {
-    struct tunnels *ts = t->all;
+    struct tunnels *ts = t->tunnel_set;
     uint32_t suppressed;
 
-    ts->refused++;
+    ts->refused_count++;
     if (log_limit_allows(&ts->log_limit, log_limit_key_why(0, t->host, -RD_ETLS, why),
                          mono_now_ms(), &suppressed)) {
-        log_warning("net", "HTTPS connection refused", LOG_STR("address", t->peer),
+        log_warning("net", "HTTPS connection refused", LOG_STR("address", t->peer_address),
                     LOG_STR("why", why), LOG_U64("suppressed", suppressed));
     }
 }
 
 /* Ends a tunnel after an error and logs it. OpenSSL has already sent its alert, and a client
  * without TLS gets the plain answer. */
-static void fail(struct tunnel *t, int code)
+static void fail_tunnel(struct tunnel *t, int code)
 {
-    const char *answer = t->all->plain_answer;
+    const char *answer = t->tunnel_set->answer_without_tls;
 
     if (code != -RD_ETLS) {
-        log_debug("net", "HTTPS connection ended", LOG_STR("address", t->peer), LOG_ERR(code));
+        log_debug("net", "HTTPS connection ended", LOG_STR("address", t->peer_address),
+                  LOG_ERR(code));
         enter_state(t, TUNNEL_BROKEN);
         return;
     }
     log_refused(t, tls_why(t->tls));
-    if (tls_is_plain(t->tls)) {
+    if (tls_peer_is_plaintext(t->tls)) {
         (void)send(t->fd, answer, strlen(answer), MSG_NOSIGNAL);
     }
     enter_state(t, TUNNEL_REFUSED);
 }
 
-static void check_client(struct tunnel *t)
+static void close_if_client_untrusted(struct tunnel *t)
 {
-    if (!tls_is_accepted_by(t->tls, t->all->tls)) {
+    if (!tls_peer_is_trusted_by(t->tls, t->tunnel_set->tls)) {
         log_refused(t, "has a certificate that has expired, or whose CA has left api.client_ca");
         (void)shutdown(t->fd, SHUT_RDWR);
         enter_state(t, TUNNEL_BROKEN);
@@ -123,17 +124,17 @@ static void check_client(struct tunnel *t)
 
 static void tunnel_close(struct tunnel *t)
 {
-    stop_waiting(t);
+    cancel_events_and_dequeue(t);
     if (t->state == TUNNEL_LINGERS) {
-        TAILQ_REMOVE(&t->all->leaving, t, link);
-        t->all->leaving_count--;
+        TAILQ_REMOVE(&t->tunnel_set->lingering, t, list_entry);
+        t->tunnel_set->lingering_count--;
     }
     tls_destroy(t->tls);
     (void)close(t->fd);
     mem_free(t);
 }
 
-static void discard_cb(evutil_socket_t fd, short what, void *tunnel)
+static void discard_input_cb(evutil_socket_t fd, short what, void *tunnel)
 {
     uint8_t waste[TLS_RECORD_MAX];
     ssize_t n = recv(fd, waste, sizeof waste, 0);
@@ -148,25 +149,25 @@ static void discard_cb(evutil_socket_t fd, short what, void *tunnel)
  * connection if the client still sends, and the reset would destroy the last bytes. */
 void tunnel_release(struct tunnel *t)
 {
-    struct tunnels *ts = t->all;
+    struct tunnels *ts = t->tunnel_set;
 
-    TAILQ_REMOVE(&ts->open, t, link);
+    TAILQ_REMOVE(&ts->open, t, list_entry);
     ts->open_count--;
     if (t->state == TUNNEL_SHAKES || t->state == TUNNEL_BROKEN) {
         tunnel_close(t);
         return;
     }
     if (t->state == TUNNEL_OPEN) {
-        tls_finish(t->tls);
+        tls_send_close_notify(t->tls);
     }
     (void)shutdown(t->fd, SHUT_WR);
-    if (ts->leaving_count == TUNNELS_LEAVING_MAX) {
-        tunnel_close(TAILQ_FIRST(&ts->leaving));
+    if (ts->lingering_count == TUNNELS_LEAVING_MAX) {
+        tunnel_close(TAILQ_FIRST(&ts->lingering));
     }
     t->state = TUNNEL_LINGERS;
-    TAILQ_INSERT_TAIL(&ts->leaving, t, link);
-    ts->leaving_count++;
-    wait_for(t, EV_READ | EV_PERSIST, discard_cb);
+    TAILQ_INSERT_TAIL(&ts->lingering, t, list_entry);
+    ts->lingering_count++;
+    wait_for_socket_event(t, EV_READ | EV_PERSIST, discard_input_cb);
     (void)event_add(&t->deadline, MONO_TIMEVAL(TUNNEL_LINGER_MS));
 }
 
@@ -179,7 +180,7 @@ bool tunnel_is_handshaking(const struct tunnel *t)
 
 static bool can_read(const struct tunnel *t)
 {
-    return t->state == TUNNEL_OPEN && !t->in_ended;
+    return t->state == TUNNEL_OPEN && !t->has_input_ended;
 }
 
 /* Fails the tunnel if a read needs to write, which happens only if the client requests TLS-level
@@ -191,15 +192,15 @@ ssize_t tunnel_read(struct tunnel *t, uint8_t *data, size_t size)
     for (ssize_t n = RECORD_SMALL; n >= RECORD_SMALL && done < size && can_read(t);) {
         n = tls_read(t->tls, data + done, size - done);
         done += n > 0 ? (size_t)n : 0;
-        t->in_ended = n == 0;
+        t->has_input_ended = n == 0;
         if (n < 0 && (n != -EAGAIN || tls_wants_write(t->tls))) {
-            fail(t, (int)n);
+            fail_tunnel(t, (int)n);
         }
     }
     return done == 0 && can_read(t) ? -EAGAIN : (ssize_t)done;
 }
 
-bool tunnel_has_pending(const struct tunnel *t)
+bool tunnel_has_pending_input(const struct tunnel *t)
 {
     return !can_read(t) || tls_pending(t->tls);
 }
@@ -215,7 +216,7 @@ ssize_t tunnel_write(struct tunnel *t, const uint8_t *data, size_t size)
             return done ? (ssize_t)done : n;
         }
         if (n < 0) {
-            fail(t, (int)n);
+            fail_tunnel(t, (int)n);
         } else {
             done += (size_t)n;
         }
@@ -225,27 +226,28 @@ ssize_t tunnel_write(struct tunnel *t, const uint8_t *data, size_t size)
 
 /* ---- The handshake. Each turn does only a few steps, because they are slow ---- */
 
-static void shake_cb(evutil_socket_t fd, short what, void *tunnel)
+static void queue_handshake_step_cb(evutil_socket_t fd, short what, void *tunnel)
 {
     struct tunnel *t = tunnel;
 
     (void)fd, (void)what;
-    t->is_waiting = true;
-    TAILQ_INSERT_TAIL(&t->all->waiting, t, waiting);
+    t->awaits_handshake_step = true;
+    TAILQ_INSERT_TAIL(&t->tunnel_set->handshake_queue, t, handshake_queue_entry);
 }
 
 static void step_handshake(struct tunnel *t)
 {
-    TAILQ_REMOVE(&t->all->waiting, t, waiting);
-    t->is_waiting = false;
+    TAILQ_REMOVE(&t->tunnel_set->handshake_queue, t, handshake_queue_entry);
+    t->awaits_handshake_step = false;
     int code = tls_handshake(t->tls);
     if (code == -EAGAIN) {
-        wait_for(t, tls_wants_write(t->tls) ? EV_WRITE : EV_READ, shake_cb);
+        wait_for_socket_event(t, tls_wants_write(t->tls) ? EV_WRITE : EV_READ,
+                              queue_handshake_step_cb);
     } else if (code) {
-        fail(t, code);
+        fail_tunnel(t, code);
     } else {
         enter_state(t, TUNNEL_OPEN);
-        check_client(t); /* a reload may have come during the handshake */
+        close_if_client_untrusted(t); /* a reload may have come during the handshake */
     }
 }
 
@@ -267,20 +269,20 @@ struct tunnel *tunnels_accept(struct tunnels *ts, int fd, void (*changed)(void *
 {
     struct tunnel *t = mem_alloc(sizeof *t);
 
-    *t = (struct tunnel){.all = ts,
+    *t = (struct tunnel){.tunnel_set = ts,
                          .fd = fd,
                          .tls = tls_new(ts->tls, fd, TLS_SERVES),
-                         .changed = changed,
+                         .on_state_change = changed,
                          .arg = arg};
     if (ts->has_http2) {
         tls_allow_http2(t->tls);
     }
-    socket_peer(fd, t->peer, t->host);
-    TAILQ_INSERT_TAIL(&ts->open, t, link);
+    socket_format_peer(fd, t->peer_address, t->host);
+    TAILQ_INSERT_TAIL(&ts->open, t, list_entry);
     ts->open_count++;
     rd_assert(!event_assign(&t->deadline, ts->base, -1, 0, deadline_cb, t));
     (void)event_add(&t->deadline, MONO_TIMEVAL(TUNNEL_SHAKE_MS));
-    wait_for(t, EV_READ, shake_cb);
+    wait_for_socket_event(t, EV_READ, queue_handshake_step_cb);
     return t;
 }
 
@@ -293,11 +295,11 @@ struct tunnels *tunnels_new(struct event_base *base, struct tls_context *tls,
 
     ts->base = base;
     ts->tls = tls_context_ref(tls);
-    ts->plain_answer = plain_answer;
+    ts->answer_without_tls = plain_answer;
     ts->has_http2 = has_http2;
     TAILQ_INIT(&ts->open);
-    TAILQ_INIT(&ts->leaving);
-    TAILQ_INIT(&ts->waiting);
+    TAILQ_INIT(&ts->lingering);
+    TAILQ_INIT(&ts->handshake_queue);
     return ts;
 }
 
@@ -305,25 +307,25 @@ void tunnels_set_tls(struct tunnels *ts, struct tls_context *tls)
 {
     tls_context_unref(ts->tls);
     ts->tls = tls_context_ref(tls);
-    for (struct tunnel *t = TAILQ_FIRST(&ts->open); t; t = TAILQ_NEXT(t, link)) {
+    for (struct tunnel *t = TAILQ_FIRST(&ts->open); t; t = TAILQ_NEXT(t, list_entry)) {
         if (t->state == TUNNEL_OPEN) {
-            check_client(t);
+            close_if_client_untrusted(t);
         }
     }
 }
 
-void tunnels_turn(struct tunnels *ts)
+void tunnels_step_handshakes(struct tunnels *ts)
 {
     struct tunnel *t;
 
-    for (int i = 0; i < TUNNEL_SHAKES_MAX && (t = TAILQ_FIRST(&ts->waiting)) != NULL; i++) {
+    for (int i = 0; i < TUNNEL_SHAKES_MAX && (t = TAILQ_FIRST(&ts->handshake_queue)) != NULL; i++) {
         step_handshake(t);
     }
 }
 
 bool tunnels_has_work(const struct tunnels *ts)
 {
-    return !TAILQ_EMPTY(&ts->waiting);
+    return !TAILQ_EMPTY(&ts->handshake_queue);
 }
 
 void tunnels_free(struct tunnels *ts)
@@ -333,7 +335,7 @@ void tunnels_free(struct tunnels *ts)
     if (!ts) {
         return;
     }
-    while ((t = TAILQ_FIRST(&ts->leaving)) != NULL) {
+    while ((t = TAILQ_FIRST(&ts->lingering)) != NULL) {
         tunnel_close(t);
     }
     tls_context_unref(ts->tls);
@@ -342,6 +344,6 @@ void tunnels_free(struct tunnels *ts)
 
 struct tunnels_stats tunnels_stats(const struct tunnels *ts)
 {
-    return ts ? (struct tunnels_stats){ts->refused, ts->open_count, ts->leaving_count}
+    return ts ? (struct tunnels_stats){ts->refused_count, ts->open_count, ts->lingering_count}
               : (struct tunnels_stats){0};
 }

@@ -51,17 +51,17 @@ bool tunnel_is_handshaking(const struct tunnel *t);
  * passed again. */
 ssize_t tunnel_read(struct tunnel *t, uint8_t *data, size_t size);
 ssize_t tunnel_write(struct tunnel *t, const uint8_t *data, size_t size);
-bool tunnel_has_pending(
+bool tunnel_has_pending_input(
     const struct tunnel *t); /* a read has a result, even if the socket is idle */
 
 /* Advances a few waiting TLS handshakes by one step each. Call it once per turn, outside
  * callbacks. */
-void tunnels_turn(struct tunnels *ts);
+void tunnels_step_handshakes(struct tunnels *ts);
 bool tunnels_has_work(const struct tunnels *ts); /* true if the next turn has to begin at once */
 
 struct tunnels_stats {
     uint64_t refused; /* refused connections */
-    uint32_t open, leaving;
+    uint32_t open, lingering_count;
 };
 struct tunnels_stats tunnels_stats(const struct tunnels *ts); /* zeros for NULL */
 

@@ -37,7 +37,7 @@ static void put_wrapped(struct buf *out, const char *text, size_t column)
 
 /* Appends `help` as the right column of a help entry, whose left column is already in `out` from
  * the offset `begin` on. */
-static void end_entry(struct buf *out, size_t begin, const char *help)
+static void put_entry_description(struct buf *out, size_t begin, const char *help)
 {
     const int used = (int)(out->size - begin);
     const bool fits = used <= COLUMN - 2;
@@ -50,12 +50,13 @@ static void put_option(struct buf *out, const struct option *o, const char *help
 {
     const size_t begin = out->size;
 
-    buf_printf(out, o->letter ? "  -%c, " : "  ", o->letter);
-    buf_printf(out, "--%s%s%s", o->name, o->value ? " " : "", o->value ? o->value : "");
-    end_entry(out, begin, help);
+    buf_printf(out, o->short_letter ? "  -%c, " : "  ", o->short_letter);
+    buf_printf(out, "--%s%s%s", o->name, o->placeholder ? " " : "",
+               o->placeholder ? o->placeholder : "");
+    put_entry_description(out, begin, help);
 }
 
-static void put_terms(struct buf *out, const struct help_term *terms)
+static void put_term_definitions(struct buf *out, const struct help_term *terms)
 {
     size_t width = 0;
 
@@ -68,7 +69,7 @@ static void put_terms(struct buf *out, const struct help_term *terms)
     }
 }
 
-static void put_globals(struct buf *out)
+static void put_global_options(struct buf *out)
 {
     buf_put_str(out, "\nOptions of every command, before or after it:\n");
     for (uint32_t i = 0; i < OPT_GLOBALS; i++) {
@@ -97,14 +98,15 @@ void help_usage_line(const struct command *command, struct buf *out)
         return;
     }
     buf_printf(out, "Usage: raftctl %s", command->name);
-    const char *rest = command_args(command).rest;
-    if (command->args[0] && rest != command->args) {
-        buf_printf(out, " %.*s", rest ? (int)(rest - command->args) - 1 : WIDTH, command->args);
+    const char *rest = command_arg_limits(command).program_usage;
+    if (command->args_usage[0] && rest != command->args_usage) {
+        buf_printf(out, " %.*s", rest ? (int)(rest - command->args_usage) - 1 : WIDTH,
+                   command->args_usage);
     }
     for (const enum option_id *o = command->options; *o != OPT_END; o++) {
-        const char *value = ctl_options[*o].value;
+        const char *value = ctl_options[*o].placeholder;
         (void)snprintf(words, sizeof words,
-                       command_requires(command, *o) ? "--%s%s%s" : "[--%s%s%s]",
+                       command_requires_option(command, *o) ? "--%s%s%s" : "[--%s%s%s]",
                        ctl_options[*o].name, value ? " " : "", value ? value : "");
         put_usage_item(out, &line, words);
     }
@@ -114,7 +116,7 @@ void help_usage_line(const struct command *command, struct buf *out)
     buf_put_u8(out, '\n');
 }
 
-void help_all(const struct command *table, struct buf *out)
+void help_put_general(const struct command *table, struct buf *out)
 {
     buf_put_str(out,
                 "Examples:\n"
@@ -124,14 +126,14 @@ void help_all(const struct command *table, struct buf *out)
     buf_put_str(out, "Talks to the raftd on this machine; every command works on every member.\n"
                      "A MEMBER is a name, an id or an address. recover takes only ids.\n");
     for (const struct command *c = table; c->name; c++) {
-        if (c->heading) {
-            buf_printf(out, "\n%s:\n", c->heading);
+        if (c->help_heading) {
+            buf_printf(out, "\n%s:\n", c->help_heading);
         }
         const size_t begin = out->size;
-        buf_printf(out, "  %s%s%s", c->name, c->args[0] ? " " : "", c->args);
-        end_entry(out, begin, c->help);
+        buf_printf(out, "  %s%s%s", c->name, c->args_usage[0] ? " " : "", c->args_usage);
+        put_entry_description(out, begin, c->help);
     }
-    put_globals(out);
+    put_global_options(out);
     buf_put_str(out,
                 "\nExit status: 0 done, or yes; 1 refused, or no; 2 usage; 3 raftd not reachable;\n"
                 "4 no leader or no quorum; 5 timed out, outcome unknown;\n"
@@ -140,7 +142,7 @@ void help_all(const struct command *table, struct buf *out)
                 "\nMore about a command: raftctl help COMMAND\n");
 }
 
-void help_command(const struct command *command, struct buf *out)
+void help_put_for_command(const struct command *command, struct buf *out)
 {
     buf_printf(out, "Examples:\n%s\n", command->examples);
     help_usage_line(command, out);
@@ -148,10 +150,10 @@ void help_command(const struct command *command, struct buf *out)
     put_wrapped(out, command->help + 1, 1);
     buf_put_u8(out, '\n');
     put_wrapped(out, command->details, 0);
-    if (command->terms) {
-        put_terms(out, command->terms);
+    if (command->help_terms) {
+        put_term_definitions(out, command->help_terms);
     }
-    if (command->needs == NEEDS_OPERATOR) {
+    if (command->permission == NEEDS_OPERATOR) {
         buf_put_str(out, "\nAllowed for root, raftd's own user, and the group in [admin] group.\n");
     }
     if (command->options[0] != OPT_END) {
@@ -160,7 +162,7 @@ void help_command(const struct command *command, struct buf *out)
     for (const enum option_id *o = command->options; *o != OPT_END; o++) {
         put_option(out, &ctl_options[*o], options_help(command, *o));
     }
-    put_globals(out);
+    put_global_options(out);
 }
 
 int help_print(const struct command *table, const struct command *command, struct ctl_error *e)
@@ -168,20 +170,20 @@ int help_print(const struct command *table, const struct command *command, struc
     struct buf out = BUF_INIT;
 
     if (command) {
-        help_command(command, &out);
+        help_put_for_command(command, &out);
     } else {
-        help_all(table, &out);
+        help_put_general(table, &out);
     }
-    return ctl_print(&out, e);
+    return ctl_print_and_free(&out, e);
 }
 
 int help_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
     const struct command *command =
-        inv->args_count ? command_find(ctl->commands, inv->args[0]) : NULL;
+        inv->args_count ? command_find(ctl->command_table, inv->args[0]) : NULL;
 
     if (inv->args_count && !command) {
         return ctl_fail(e, -RD_EUSAGE, "there is no command '%s'", inv->args[0]);
     }
-    return help_print(ctl->commands, command, e);
+    return help_print(ctl->command_table, command, e);
 }

@@ -28,7 +28,7 @@ static const char *socket_path(const struct invocation *inv)
 {
     const char *from_env = getenv("RAFTCTL_SOCKET"); /* NOLINT(concurrency-mt-unsafe): one thread */
 
-    if (inv->set[OPT_SOCKET]) {
+    if (inv->given[OPT_SOCKET]) {
         return inv->text[OPT_SOCKET];
     }
     return from_env && from_env[0] ? from_env : CTL_SOCKET_DEFAULT;
@@ -47,11 +47,11 @@ static int report_failure(const struct ctl *ctl, const struct command *command, 
         typed_hide_secret(e->message, *argv);
     }
     if (is_check) {
-        return plugin_fail(e);
+        return plugin_print_error(e);
     }
     int status = ctl_report_error(ctl, command ? command->name : NULL, e);
 
-    if (e->code == -RD_EUSAGE && !ctl->json) {
+    if (e->code == -RD_EUSAGE && !ctl->prints_json) {
         help_usage_line(command, &usage);
         (void)fprintf(stderr, "%sMore: raftctl help%s%s\n", buf_str(&usage), command ? " " : "",
                       command ? command->name : "");
@@ -79,7 +79,7 @@ static void handle_signals_as_pid_1(void)
 
 static int run_with_audit(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
-    if (!inv->command->is_audited || inv->set[OPT_DRY_RUN]) {
+    if (!inv->command->is_audited || inv->given[OPT_DRY_RUN]) {
         return command_run(ctl, inv, e);
     }
     struct admin_request record = command_audit_begin(ctl, inv);
@@ -93,7 +93,7 @@ int main(int argc, char **argv)
 {
     /* Block these signals until the command is known, because the command decides what they
      * mean. */
-    const sigset_t stops = ctl_signals((const int[]){SIGHUP, SIGINT, SIGTERM, 0});
+    const sigset_t stops = ctl_signal_set((const int[]){SIGHUP, SIGINT, SIGTERM, 0});
     sigset_t mask;
     struct invocation inv;
     struct ctl_error e;
@@ -104,28 +104,28 @@ int main(int argc, char **argv)
     }
     last_words_set_program("raftctl");
     handle_signals_as_pid_1();
-    modules_exclude();
+    modules_disable_if_static();
     /* `restore` and `reset` also work on a host whose data is missing or damaged. */
-    config_set_id_readers((struct config_id_readers){store_node_id, tls_node_id, true});
+    config_set_id_readers((struct config_id_readers){store_node_id, tls_read_cert_node_id, true});
     json_set_alloc_funcs(mem_alloc, mem_free);
     int code = options_parse(command_table, argc > 0 ? (uint32_t)argc - 1 : 0, argv + 1, &inv, &e);
     struct ctl ctl = {
-        .socket = socket_path(&inv),
+        .socket_path = socket_path(&inv),
         .timeout_ms = options_number(&inv, OPT_TIMEOUT, CTL_TIMEOUT_DEFAULT_MS),
-        .json = inv.set[OPT_JSON],
-        .quiet = inv.set[OPT_QUIET],
-        .stdout_is_data = backup_streams(&inv),
-        .commands = command_table,
+        .prints_json = inv.given[OPT_JSON],
+        .quiet = inv.given[OPT_QUIET],
+        .stdout_carries_backup = backup_goes_to_stdout(&inv),
+        .command_table = command_table,
     };
-    if (code || inv.set[OPT_VERSION] || inv.set[OPT_HELP] || !inv.command->awaits_stop) {
+    if (code || inv.given[OPT_VERSION] || inv.given[OPT_HELP] || !inv.command->runs_until_signal) {
         (void)pthread_sigmask(SIG_SETMASK, &mask, NULL);
     }
     if (code) {
         return report_failure(&ctl, inv.command, argv, &e);
     }
-    if (inv.set[OPT_VERSION] || inv.set[OPT_HELP]) {
-        code = inv.set[OPT_VERSION] ? ctl_printf(&e, "raftctl " RAFTD_VERSION "\n")
-                                    : help_print(command_table, inv.command, &e);
+    if (inv.given[OPT_VERSION] || inv.given[OPT_HELP]) {
+        code = inv.given[OPT_VERSION] ? ctl_printf(&e, "raftctl " RAFTD_VERSION "\n")
+                                      : help_print(command_table, inv.command, &e);
         return code ? ctl_report_error(&(struct ctl){0}, NULL, &e) : 0;
     }
     int status = run_with_audit(&ctl, &inv, &e);

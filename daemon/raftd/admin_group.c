@@ -26,21 +26,21 @@ enum {
 
 struct group_lookup { /* the input and result of the background job */
     char name[sizeof((struct config *)0)->admin_group];
-    char *sockets[1 + CONFIG_LIST_MAX]; /* owned */
+    char *socket_paths[1 + CONFIG_LIST_MAX]; /* owned */
     uint32_t sockets_count;
-    int code; /* of accounts_group() */
-    bool is_found, is_new;
-    gid_t id;
+    int code; /* of accounts_find_group() */
+    bool is_found, has_new_gid;
+    gid_t gid;
 };
 
 struct admin_group {
-    struct background_job *job;
+    struct background_job *lookup_job;
     struct group_lookup lookup;
-    mono_ms lookup_at;     /* when the next lookup begins */
-    mono_ms awaited_until; /* a reload waits for the lookup until then; 0 if none waits */
-    bool is_found;         /* if true, `id` is in force */
-    gid_t id;
-    bool was_reported; /* the missing group was logged */
+    mono_ms next_lookup_at;     /* when the next lookup begins */
+    mono_ms reload_waits_until; /* a reload waits for the lookup until then; 0 if none waits */
+    bool is_found;              /* if true, `gid` is in force */
+    gid_t gid;
+    bool has_logged_missing; /* the missing group was logged */
 };
 
 /* ---- The background job ---- */
@@ -63,157 +63,158 @@ static void resolve_group(void *job)
     struct account group = {0};
     uint64_t number = 0;
 
-    l->code = accounts_group(l->name, 0, &group);
+    l->code = accounts_find_group(l->name, 0, &group);
     if (l->code && !l->is_found && units_parse_number(l->name, 0, UINT32_MAX - 1, &number) == 0) {
-        group.group = (gid_t)number;
+        group.gid = (gid_t)number;
         l->code = 0;
     }
-    l->is_new = l->code == 0 && (!l->is_found || l->id != group.group);
-    if (!l->is_new) {
+    l->has_new_gid = l->code == 0 && (!l->is_found || l->gid != group.gid);
+    if (!l->has_new_gid) {
         return;
     }
     l->is_found = true;
-    l->id = group.group;
+    l->gid = group.gid;
     for (uint32_t i = 0; i < l->sockets_count; i++) {
-        set_socket_group(l->sockets[i], l->id);
+        set_socket_group(l->socket_paths[i], l->gid);
     }
 }
 
 /* ---- Loop thread ---- */
 
-static void report_missing(const struct server *s, const char *what, int code)
+static void log_missing_group(const struct server *s, const char *what, int code)
 {
-    if (!s->group->was_reported) {
+    if (!s->admin_group->has_logged_missing) {
         log_warning("admin", what, LOG_STR("group", s->config->admin_group),
                     LOG_STR("error", code == -ENOENT ? "" : err_text(code)),
                     LOG_STR("do", "create the group, or check the directory; raftd looks again"));
     }
-    s->group->was_reported = true;
+    s->admin_group->has_logged_missing = true;
 }
 
 static void apply_lookup(struct server *s)
 {
-    struct admin_group *g = s->group;
+    struct admin_group *g = s->admin_group;
 
-    if (g->lookup.is_new) {
+    if (g->lookup.has_new_gid) {
         g->is_found = true;
-        g->id = g->lookup.id;
-        admin_set_group(s->admin, g->id);
+        g->gid = g->lookup.gid;
+        admin_set_group(s->admin, g->gid);
         log_write(s->ready_at ? LOG_NOTICE : LOG_DEBUG, "admin",
                   "found the group of [admin]: its members may change things",
-                  LOG_STR("group", g->lookup.name), LOG_U64("gid", g->lookup.id), LOG_END);
+                  LOG_STR("group", g->lookup.name), LOG_U64("gid", g->lookup.gid), LOG_END);
     } else if (!g->lookup.is_found) {
-        report_missing(s,
-                       "the group of [admin] does not exist: only root and raftd's own user may "
-                       "change things",
-                       g->lookup.code);
+        log_missing_group(s,
+                          "the group of [admin] does not exist: only root and raftd's own user may "
+                          "change things",
+                          g->lookup.code);
     }
     /* no reload has asked for another lookup since this one began */
-    if (g->lookup_at == UINT64_MAX) {
-        g->lookup_at = s->now + (g->lookup.is_found ? FOUND_AGAIN_MS : MISSING_AGAIN_MS);
-        g->awaited_until = 0;
+    if (g->next_lookup_at == UINT64_MAX) {
+        g->next_lookup_at = s->now + (g->lookup.is_found ? FOUND_AGAIN_MS : MISSING_AGAIN_MS);
+        g->reload_waits_until = 0;
     }
 }
 
 static void begin_lookup(struct admin_group *g)
 {
-    g->lookup_at = UINT64_MAX;
-    background_job_begin(g->job);
+    g->next_lookup_at = UINT64_MAX;
+    background_job_begin(g->lookup_job);
 }
 
 /* Lists the Unix sockets whose group has to be changed. Sockets from systemd are left out, because
  * their unit sets the group. */
-static void list_sockets(const struct server *s, struct group_lookup *l)
+static void list_unix_socket_paths(const struct server *s, struct group_lookup *l)
 {
     const struct config_list *api = &s->config->api_listen;
 
-    l->sockets[l->sockets_count++] = mem_strdup(s->config->admin_socket);
-    for (uint32_t i = 0; !s->api_is_of_systemd && i < api->count; i++) {
+    l->socket_paths[l->sockets_count++] = mem_strdup(s->config->admin_socket);
+    for (uint32_t i = 0; !s->api_is_socket_activated && i < api->count; i++) {
         if (strncmp(api->items[i], UNIX_PREFIX, strlen(UNIX_PREFIX)) == 0) {
-            l->sockets[l->sockets_count++] = mem_strdup(api->items[i] + strlen(UNIX_PREFIX));
+            l->socket_paths[l->sockets_count++] = mem_strdup(api->items[i] + strlen(UNIX_PREFIX));
         }
     }
 }
 
-void raftd_group_open(struct server *s)
+void raftd_admin_group_open(struct server *s)
 {
     if (!s->config->admin_group[0]) {
         return;
     }
-    struct admin_group *g = s->group = mem_zalloc(sizeof *g);
+    struct admin_group *g = s->admin_group = mem_zalloc(sizeof *g);
     memcpy(g->lookup.name, s->config->admin_group, sizeof g->lookup.name);
-    list_sockets(s, &g->lookup);
-    g->job = background_job_open(s->base, "raftd-group", resolve_group, &g->lookup);
+    list_unix_socket_paths(s, &g->lookup);
+    g->lookup_job = background_job_open(s->base, "raftd-group", resolve_group, &g->lookup);
     begin_lookup(g);
-    if (background_job_collect(g->job, START_WAIT_MS)) {
+    if (background_job_collect(g->lookup_job, START_WAIT_MS)) {
         apply_lookup(s);
     } else {
-        report_missing(s,
-                       "the group of [admin] is not known yet: only root and raftd's own user may "
-                       "change things",
-                       -ETIMEDOUT);
+        log_missing_group(
+            s,
+            "the group of [admin] is not known yet: only root and raftd's own user may "
+            "change things",
+            -ETIMEDOUT);
     }
 }
 
-struct credentials_policy raftd_group_policy(const struct server *s)
+struct credentials_policy raftd_privilege_policy(const struct server *s)
 {
-    const struct admin_group *g = s->group;
+    const struct admin_group *g = s->admin_group;
 
-    return (struct credentials_policy){geteuid(), g && g->is_found, g ? g->id : 0};
+    return (struct credentials_policy){geteuid(), g && g->is_found, g ? g->gid : 0};
 }
 
-void raftd_group_refresh(struct server *s)
+void raftd_admin_group_refresh(struct server *s)
 {
-    if (s->group) {
-        s->group->lookup_at = s->now;
-        s->group->awaited_until = s->now + BACKGROUND_JOB_HANGS_MS;
-        raftd_group_turn(s);
+    if (s->admin_group) {
+        s->admin_group->next_lookup_at = s->now;
+        s->admin_group->reload_waits_until = s->now + BACKGROUND_JOB_HANGS_MS;
+        raftd_admin_group_turn(s);
     }
 }
 
-bool raftd_group_is_awaited(const struct server *s)
+bool raftd_awaits_group_lookup(const struct server *s)
 {
-    return s->group && s->group->awaited_until;
+    return s->admin_group && s->admin_group->reload_waits_until;
 }
 
-void raftd_group_turn(struct server *s)
+void raftd_admin_group_turn(struct server *s)
 {
-    struct admin_group *g = s->group;
+    struct admin_group *g = s->admin_group;
 
     if (!g) {
         return;
     }
-    if (background_job_collect(g->job, 0)) {
+    if (background_job_collect(g->lookup_job, 0)) {
         apply_lookup(s);
     }
-    if (s->now >= g->awaited_until) {
-        g->awaited_until = 0;
+    if (s->now >= g->reload_waits_until) {
+        g->reload_waits_until = 0;
     }
-    if (s->now >= g->lookup_at && !background_job_is_busy(g->job)) {
+    if (s->now >= g->next_lookup_at && !background_job_is_busy(g->lookup_job)) {
         begin_lookup(g);
     }
 }
 
-mono_ms raftd_group_due(const struct server *s)
+mono_ms raftd_admin_group_due(const struct server *s)
 {
-    const struct admin_group *g = s->group;
+    const struct admin_group *g = s->admin_group;
 
     if (!g) {
         return UINT64_MAX;
     }
-    return mono_earlier(g->awaited_until ? g->awaited_until : UINT64_MAX,
-                        background_job_is_busy(g->job) ? UINT64_MAX : g->lookup_at);
+    return mono_earlier(g->reload_waits_until ? g->reload_waits_until : UINT64_MAX,
+                        background_job_is_busy(g->lookup_job) ? UINT64_MAX : g->next_lookup_at);
 }
 
-void raftd_group_close(struct server *s)
+void raftd_admin_group_close(struct server *s)
 {
-    struct admin_group *g = s->group;
+    struct admin_group *g = s->admin_group;
 
-    if (g && background_job_close(g->job, BACKGROUND_JOB_HANGS_MS)) {
+    if (g && background_job_close(g->lookup_job, BACKGROUND_JOB_HANGS_MS)) {
         for (uint32_t i = 0; i < g->lookup.sockets_count; i++) {
-            mem_free(g->lookup.sockets[i]);
+            mem_free(g->lookup.socket_paths[i]);
         }
         mem_free(g);
     }
-    s->group = NULL;
+    s->admin_group = NULL;
 }

@@ -14,17 +14,17 @@
 enum { POLL_MS = 2000 };
 
 struct cert_poll { /* one check of the files, done by the background job */
-    char *paths[TLS_CA + 1], *cluster;
-    raft_id id;
-    struct tls_context *loaded, *loaded_api; /* loaded_api may be NULL */
-    struct certificate_facts facts;
+    char *paths[TLS_CA + 1], *cluster_name;
+    raft_id node_id;
+    struct tls_context *active_tls, *active_api_tls; /* active_api_tls may be NULL */
+    struct certificate_facts expiry_facts;
     bool serves_https;
-    uint64_t stamp; /* stamp_of() the files while they are the loaded ones; else 0 */
+    uint64_t stat_hash; /* hash_file_stats() the files while they are the loaded ones; else 0 */
 
-    bool differs;
-    struct buf why;       /* why a reload would refuse the files; empty if it would not */
-    const char *obstacle; /* the result of certificate_obstacle() */
-    struct tls_context *next, *next_api; /* successors that may be loaded, or NULL */
+    bool files_changed;
+    struct buf load_error;          /* why a reload would refuse the files; empty if it would not */
+    const char *auto_load_obstacle; /* the result of certificate_load_obstacle() */
+    struct tls_context *renewed_tls, *renewed_api_tls; /* successors that may be loaded, or NULL */
 };
 
 /* ---- The background job ---- */
@@ -32,7 +32,7 @@ struct cert_poll { /* one check of the files, done by the background job */
 /* Returns a hash of the stat() results of the three files, or 0 if one of them is not a regular
  * file, on which open() might block forever. It follows symbolic links, because a certificate agent
  * may switch a link. */
-static uint64_t stamp_of(char *const paths[TLS_CA + 1])
+static uint64_t hash_file_stats(char *const paths[TLS_CA + 1])
 {
     uint64_t stamp = 0;
 
@@ -51,51 +51,51 @@ static uint64_t stamp_of(char *const paths[TLS_CA + 1])
 
 /* Loads a TLS context from the files of [tls]. Returns NULL on failure, with the reason in
  * `why`. */
-static struct tls_context *load(const struct cert_poll *l, const struct tls_context *trust,
-                                struct buf *why)
+static struct tls_context *load_tls_context(const struct cert_poll *l,
+                                            const struct tls_context *trust, struct buf *why)
 {
     const struct tls_files files = {.cert = l->paths[TLS_CERT],
                                     .key = l->paths[TLS_KEY],
                                     .ca = l->paths[TLS_CA],
-                                    .cluster = l->cluster,
-                                    .id = l->id,
-                                    .trust = trust};
+                                    .cluster = l->cluster_name,
+                                    .id = l->node_id,
+                                    .reuse_cas_from = trust};
     struct tls_context *x = NULL;
     enum tls_file which;
 
     return tls_context_new(&files, &x, &which, why) ? NULL : x;
 }
 
-static void compare_files(struct cert_poll *l)
+static void compare_files_with_loaded(struct cert_poll *l)
 {
-    struct tls_context *x = load(l, NULL, &l->why);
+    struct tls_context *x = load_tls_context(l, NULL, &l->load_error);
 
-    l->differs = !x || !tls_context_equals(x, l->loaded);
-    if (x && l->differs && raftd_certs_put_fault(x, &l->why) == TLS_FILES) {
-        l->facts.reloaded_until = tls_context_times(x).cert_until;
+    l->files_changed = !x || !tls_context_equals(x, l->active_tls);
+    if (x && l->files_changed && raftd_certs_find_bad_file(x, &l->load_error) == TLS_FILES) {
+        l->expiry_facts.expiry_after_reload = tls_context_validity_times(x).cert_expires_at;
     }
     tls_context_unref(x);
 }
 
 /* Loads the certificate and key from the files, combined with the CAs of `old`. Returns NULL if
  * they may not replace those of `old`. */
-static struct tls_context *load_successor(struct cert_poll *l, const struct tls_context *old)
+static struct tls_context *load_renewed_cert(struct cert_poll *l, const struct tls_context *old)
 {
     struct buf ignored = BUF_INIT;
-    struct tls_context *x = load(l, old, &ignored);
+    struct tls_context *x = load_tls_context(l, old, &ignored);
     const bool is_candidate =
-        x && !tls_context_equals(x, old) && raftd_certs_put_fault(x, &ignored) == TLS_FILES;
+        x && !tls_context_equals(x, old) && raftd_certs_find_bad_file(x, &ignored) == TLS_FILES;
 
     buf_done(&ignored);
     if (is_candidate) {
         const struct certificate_successor next = {
-            .until = tls_context_times(x).cert_until,
-            .has_same_signer = tls_context_has_signer_of(x, old),
-            .lacks_hosts = l->serves_https && tls_context_lacks_hosts_of(x, old)};
+            .valid_until = tls_context_validity_times(x).cert_expires_at,
+            .has_same_signer = tls_context_has_same_signer(x, old),
+            .lacks_host_names = l->serves_https && tls_context_lacks_hosts_of(x, old)};
 
-        l->obstacle = certificate_obstacle(&l->facts, &next);
+        l->auto_load_obstacle = certificate_load_obstacle(&l->expiry_facts, &next);
     }
-    if (!is_candidate || l->obstacle) {
+    if (!is_candidate || l->auto_load_obstacle) {
         tls_context_unref(x);
         return NULL;
     }
@@ -104,35 +104,38 @@ static struct tls_context *load_successor(struct cert_poll *l, const struct tls_
 
 void raftd_cert_poll_run(struct cert_poll *l)
 {
-    const uint64_t stamp = stamp_of(l->paths);
+    const uint64_t stamp = hash_file_stats(l->paths);
 
     if (stamp == 0) {
-        l->differs = true;
-        buf_put_str(&l->why, "one of them is not a regular file");
-    } else if (stamp != l->stamp) {
-        compare_files(l);
+        l->files_changed = true;
+        buf_put_str(&l->load_error, "one of them is not a regular file");
+    } else if (stamp != l->stat_hash) {
+        compare_files_with_loaded(l);
     }
-    l->stamp = l->differs ? 0 : stamp;
-    if (stamp && l->differs && certificate_evaluate(&l->facts).wants_successor) {
-        l->next = load_successor(l, l->loaded);
-        l->next_api = l->next && l->loaded_api ? load_successor(l, l->loaded_api) : NULL;
+    l->stat_hash = l->files_changed ? 0 : stamp;
+    if (stamp && l->files_changed &&
+        certificate_evaluate(&l->expiry_facts).should_seek_replacement) {
+        l->renewed_tls = load_renewed_cert(l, l->active_tls);
+        l->renewed_api_tls =
+            l->renewed_tls && l->active_api_tls ? load_renewed_cert(l, l->active_api_tls) : NULL;
     }
 }
 
 /* ---- Expiry ---- */
 
-static struct certificate_facts facts_of(const struct server *s)
+static struct certificate_facts collect_expiry_facts(const struct server *s)
 {
-    const struct tls_times times = tls_context_times(s->certs);
+    const struct tls_validity_times times = tls_context_validity_times(s->certs);
 
-    return (struct certificate_facts){.now = (int64_t)(mono_wall_ms() / 1000),
-                                      .own = {times.cert_from, times.cert_until},
-                                      .first_ca = {times.ca_from, times.ca_until},
-                                      .last_ca = {times.last_ca_from, times.last_ca_until},
-                                      .reloaded_until = s->cert_files.reloaded_until};
+    return (struct certificate_facts){
+        .now = (int64_t)(mono_wall_ms() / 1000),
+        .node_certificate = {times.cert_valid_from, times.cert_expires_at},
+        .first_expiring_ca = {times.first_ca_valid_from, times.first_ca_expires_at},
+        .last_expiring_ca = {times.last_ca_valid_from, times.last_ca_expires_at},
+        .expiry_after_reload = s->cert_files.expiry_after_reload};
 }
 
-static void put_expiry(const char *what, int64_t until, int64_t now, struct buf *out)
+static void put_expiry_text(const char *what, int64_t until, int64_t now, struct buf *out)
 {
     buf_printf(out, "%s %s on %s", what, now < until ? "expires" : "has expired. It ended",
                show_format_date(until).text);
@@ -140,30 +143,30 @@ static void put_expiry(const char *what, int64_t until, int64_t now, struct buf 
 
 static void report_expiry(struct server *s)
 {
-    const struct certificate_facts f = facts_of(s);
+    const struct certificate_facts f = collect_expiry_facts(s);
     const struct certificate_status v = certificate_evaluate(&f);
     struct buf own = BUF_INIT, ca = BUF_INIT;
 
-    if (v.is_last_day && f.last_ca.until <= f.own.until) {
-        put_expiry("its CA", f.last_ca.until, f.now, &own);
+    if (v.is_last_day && f.last_expiring_ca.valid_until <= f.node_certificate.valid_until) {
+        put_expiry_text("its CA", f.last_expiring_ca.valid_until, f.now, &own);
     } else {
-        put_expiry("its certificate", f.own.until, f.now, &own);
+        put_expiry_text("its certificate", f.node_certificate.valid_until, f.now, &own);
     }
-    if (s->cert_files.obstacle) {
+    if (s->cert_files.auto_load_obstacle) {
         buf_printf(&own, ". The new certificate %s, so raftd does not load it by itself",
-                   s->cert_files.obstacle);
+                   s->cert_files.auto_load_obstacle);
     }
-    put_expiry("a CA in its tls.ca", f.first_ca.until, f.now, &ca);
-    node_set_finding(s->node, PROBLEM_CERTIFICATE_EXPIRES, v.expires ? buf_str(&own) : NULL);
+    put_expiry_text("a CA in its tls.ca", f.first_expiring_ca.valid_until, f.now, &ca);
+    node_set_finding(s->node, PROBLEM_CERTIFICATE_EXPIRES, v.expires_soon ? buf_str(&own) : NULL);
     node_set_finding(s->node, PROBLEM_CERTIFICATE_LAST_DAY, v.is_last_day ? buf_str(&own) : NULL);
-    node_set_finding(s->node, PROBLEM_CA_EXPIRES, v.ca_expires ? buf_str(&ca) : NULL);
+    node_set_finding(s->node, PROBLEM_CA_EXPIRES, v.ca_expires_soon ? buf_str(&ca) : NULL);
     buf_done(&own);
     buf_done(&ca);
 }
 
 void raftd_cert_watch_turn(struct server *s)
 {
-    if (s->now >= raftd_certs_due(s)) {
+    if (s->now >= raftd_certs_report_due(s)) {
         raftd_certs_update_hello(s);
         report_expiry(s);
     }
@@ -175,13 +178,13 @@ int raftd_cert_watch_open(struct server *s)
 {
     struct config *c = s->config;
 
-    s->cert_files.stamp = stamp_of((char *const[]){c->tls_cert, c->tls_key, c->tls_ca});
+    s->cert_files.stat_hash = hash_file_stats((char *const[]){c->tls_cert, c->tls_key, c->tls_ca});
     return 0;
 }
 
 mono_ms raftd_cert_poll_due(const struct server *s)
 {
-    return s->certs && !s->stop_wanted ? s->cert_files.poll_at : UINT64_MAX;
+    return s->certs && !s->stop_wanted ? s->cert_files.next_check_at : UINT64_MAX;
 }
 
 struct cert_poll *raftd_cert_poll_begin(struct server *s)
@@ -191,53 +194,57 @@ struct cert_poll *raftd_cert_poll_begin(struct server *s)
 
     *l = (struct cert_poll){
         .paths = {mem_strdup(c->tls_cert), mem_strdup(c->tls_key), mem_strdup(c->tls_ca)},
-        .cluster = mem_strdup(c->cluster_name),
-        .id = c->node_id,
-        .loaded = tls_context_ref(s->certs),
-        .loaded_api = s->api_certs ? tls_context_ref(s->api_certs) : NULL,
-        .facts = facts_of(s),
+        .cluster_name = mem_strdup(c->cluster_name),
+        .node_id = c->node_id,
+        .active_tls = tls_context_ref(s->certs),
+        .active_api_tls = s->api_certs ? tls_context_ref(s->api_certs) : NULL,
+        .expiry_facts = collect_expiry_facts(s),
         .serves_https = c->http_https || c->api_https,
-        .stamp = s->cert_files.stamp};
-    l->facts.reloaded_until = 0;
+        .stat_hash = s->cert_files.stat_hash};
+    l->expiry_facts.expiry_after_reload = 0;
     return l;
 }
 
-static void take_successor(struct server *s, struct cert_poll *l)
+static void apply_renewed_cert(struct server *s, struct cert_poll *l)
 {
-    (void)raftd_certs_apply(s, l->next, s->config);
-    raftd_api_set_certs(s, l->next_api);
-    l->next = NULL;
+    (void)raftd_certs_apply(s, l->renewed_tls, s->config);
+    raftd_api_set_certs(s, l->renewed_api_tls);
+    l->renewed_tls = NULL;
     s->cert_files = (struct server_cert_files){0}; /* the next check compares tls.ca */
-    log_notice("raftd", "loaded the new certificate, because the old one is at its end",
-               LOG_STR("file", l->paths[TLS_CERT]),
-               LOG_STR("not_after", show_format_date(tls_context_times(s->certs).cert_until).text));
+    log_notice(
+        "raftd", "loaded the new certificate, because the old one is at its end",
+        LOG_STR("file", l->paths[TLS_CERT]),
+        LOG_STR("not_after",
+                show_format_date(tls_context_validity_times(s->certs).cert_expires_at).text));
 }
 
-static void take_comparison(struct server *s, struct cert_poll *l)
+static void report_changed_files(struct server *s, struct cert_poll *l)
 {
     struct buf text = BUF_INIT;
 
-    s->cert_files = (struct server_cert_files){.poll_at = s->now + POLL_MS,
-                                               .stamp = l->stamp,
-                                               .reloaded_until = l->facts.reloaded_until,
-                                               .obstacle = l->obstacle};
-    if (l->why.size) {
-        utf8_make_printable(l->why.data, l->why.size); /* the text contains paths */
+    s->cert_files =
+        (struct server_cert_files){.next_check_at = s->now + POLL_MS,
+                                   .stat_hash = l->stat_hash,
+                                   .expiry_after_reload = l->expiry_facts.expiry_after_reload,
+                                   .auto_load_obstacle = l->auto_load_obstacle};
+    if (l->load_error.size) {
+        utf8_make_printable(l->load_error.data, l->load_error.size); /* the text contains paths */
         buf_printf(&text, "the files of [tls] have changed, and cannot be used: %s",
-                   buf_str(&l->why));
+                   buf_str(&l->load_error));
     } else {
         buf_put_str(&text, "the files of [tls] have changed, and raftd still uses the old ones");
     }
-    node_set_finding(s->node, PROBLEM_CERTIFICATE_NOT_LOADED, l->differs ? buf_str(&text) : NULL);
+    node_set_finding(s->node, PROBLEM_CERTIFICATE_NOT_LOADED,
+                     l->files_changed ? buf_str(&text) : NULL);
     buf_done(&text);
 }
 
-void raftd_cert_poll_take(struct server *s, struct cert_poll *l)
+void raftd_cert_poll_apply(struct server *s, struct cert_poll *l)
 {
-    if (l->next && (l->next_api || !l->loaded_api)) {
-        take_successor(s, l);
+    if (l->renewed_tls && (l->renewed_api_tls || !l->active_api_tls)) {
+        apply_renewed_cert(s, l);
     } else {
-        take_comparison(s, l);
+        report_changed_files(s, l);
     }
     raftd_certs_update_hello(s);
     report_expiry(s);
@@ -251,11 +258,11 @@ void raftd_cert_poll_free(struct cert_poll *l)
     for (enum tls_file file = TLS_CERT; file <= TLS_CA; file++) {
         mem_free(l->paths[file]);
     }
-    mem_free(l->cluster);
-    tls_context_unref(l->loaded);
-    tls_context_unref(l->loaded_api);
-    tls_context_unref(l->next);
-    tls_context_unref(l->next_api);
-    buf_done(&l->why);
+    mem_free(l->cluster_name);
+    tls_context_unref(l->active_tls);
+    tls_context_unref(l->active_api_tls);
+    tls_context_unref(l->renewed_tls);
+    tls_context_unref(l->renewed_api_tls);
+    buf_done(&l->load_error);
     mem_free(l);
 }

@@ -14,61 +14,62 @@
 /* A stop waits this long for a reload, which looks up the group and then reads the files. */
 enum { STOP_WAIT_MS = 2 * BACKGROUND_JOB_HANGS_MS };
 
-struct waiter { /* an open `reload` or `check-config` request */
-    uint64_t token;
-    mono_ms until;
-    bool is_check;
-    bool is_served; /* the read under way will answer it */
+struct config_read_waiter { /* an open `reload_data` or `check-config` request */
+    uint64_t slot_token;
+    mono_ms deadline;
+    bool is_check_config;
+    bool uses_current_read; /* the read under way will answer it */
 };
 
-struct file_reader {
+struct config_file_reader {
     struct background_job *job;
-    struct raftd_config_read read;
+    struct raftd_config_read current_read;
     struct cert_poll *cert_poll; /* if not NULL, the job checks certificates instead of reading */
-    mono_ms hangs_at; /* when the read counts as hung; 0 if none runs, or it already does */
-    uint32_t views;   /* how many of s->views arrived before the running read */
-    bool reload_is_next, check_is_next;
-    mono_ms stop_at;       /* a stop waits for a reload until then; 0 if it does not wait */
-    bool has_delayed_stop; /* further reloads do not delay the stop */
-    struct waiter *waiters;
+    mono_ms
+        counts_as_hung_at; /* when the read counts as hung; 0 if none runs, or it already does */
+    uint32_t covered_status_count; /* how many of s->views arrived before the running read */
+    bool is_reload_pending, is_check_pending;
+    mono_ms delay_stop_until; /* a stop waits for a reload until then; 0 if it does not wait */
+    bool has_delayed_stop;    /* further reloads do not delay the stop */
+    struct config_read_waiter *waiters;
     uint32_t waiters_count, waiters_capacity;
 };
 
 /* ---- The background job ---- */
 
-static void read_files(struct raftd_config_read *read)
+static void read_config_files(struct raftd_config_read *read)
 {
     read->code = config_source_load(read->source, &read->fresh, &read->errors, &read->warnings);
-    if (read->code == 0 && read->reloads) {
-        raftd_reload_read(read);
+    if (read->code == 0 && read->is_for_reload) {
+        raftd_reload_read_files(read);
     }
-    if (read->code == 0 && read->checks) {
-        raftd_check_read(read);
+    if (read->code == 0 && read->is_for_check) {
+        raftd_check_config_files(read);
     }
 }
 
 static void run_job(void *reader)
 {
-    struct file_reader *r = reader;
+    struct config_file_reader *r = reader;
 
     if (r->cert_poll) {
         raftd_cert_poll_run(r->cert_poll);
     } else {
-        read_files(&r->read);
+        read_config_files(&r->current_read);
     }
 }
 
-static void read_done(struct raftd_config_read *read)
+static void free_config_read(struct raftd_config_read *read)
 {
     buf_done(&read->errors);
     buf_done(&read->warnings);
-    tls_context_unref(read->reload.certs);
-    raftd_access_done(&read->reload.access);
-    buf_done(&read->reload.certs_errors);
-    buf_done(&read->reload.access_errors);
-    tls_context_unref(read->check.certs);
-    buf_done(&read->check.mistake);
-    buf_done(&read->check.refusal);
+    tls_context_unref(read->reload_data.certs);
+    raftd_api_auth_done(&read->reload_data.api_auth);
+    buf_done(&read->reload_data.certs_errors);
+    buf_done(&read->reload_data.api_auth_errors);
+    tls_context_unref(read->check_result.certs);
+    buf_done(&read->check_result.config_error);
+    buf_done(&read->check_result.peer_refusal);
     memset(read, 0, sizeof *read);
 }
 
@@ -81,43 +82,44 @@ static void answer_timeout(struct server *s, struct command_slot *slot)
     buf_printf(&why,
                "raftd is still reading %s or a file that it names; check their disk. A reload "
                "takes effect when the read ends",
-               s->source->path);
+               s->config_source->path);
     commands_reply_error(s, slot, -RD_ETIMEOUT, buf_str(&why));
     buf_done(&why);
 }
 
-static void run_request(void *server, struct admin_call *call, struct admin_request *request)
+static void run_reload_or_check(void *server, struct admin_call *call,
+                                struct admin_request *request)
 {
     struct server *s = server;
-    struct file_reader *r = s->file.reader;
+    struct config_file_reader *r = s->config_file.reader;
     const bool is_check = strcmp(request->command, "check-config") == 0;
 
     r->waiters = mem_grow(r->waiters, r->waiters_count, &r->waiters_capacity, sizeof *r->waiters);
     r->waiters[r->waiters_count++] =
-        (struct waiter){.token = commands_slot_open(s, answer_timeout, call),
-                        .until = s->now + request->timeout_ms,
-                        .is_check = is_check};
-    r->check_is_next |= is_check;
+        (struct config_read_waiter){.slot_token = commands_slot_open(s, answer_timeout, call),
+                                    .deadline = s->now + request->timeout_ms,
+                                    .is_check_config = is_check};
+    r->is_check_pending |= is_check;
     s->reload_wanted |= !is_check;
 }
 
 const struct admin_command raftd_file_commands[] = {
-    {"check-config", ADMIN_CHANGE, ADMIN_ONCE, NULL, run_request, NULL},
-    {"reload", ADMIN_CHANGE, ADMIN_ONCE, NULL, run_request, NULL},
+    {"check-config", ADMIN_CHANGE, ADMIN_ONCE, NULL, run_reload_or_check, NULL},
+    {"reload", ADMIN_CHANGE, ADMIN_ONCE, NULL, run_reload_or_check, NULL},
     {0},
 };
 
 /* Answers the waiting checks or reloads that the finished read has served, and frees `answer`. If
  * `code` is not 0, `answer` is an error message. */
-static void answer_served(struct server *s, bool is_check, int code, struct buf *answer)
+static void answer_waiters_of_read(struct server *s, bool is_check, int code, struct buf *answer)
 {
-    const struct file_reader *r = s->file.reader;
+    const struct config_file_reader *r = s->config_file.reader;
 
     for (uint32_t i = 0; i < r->waiters_count; i++) {
-        const struct waiter *w = &r->waiters[i];
-        struct command_slot *slot = commands_slot_find(s, w->token);
+        const struct config_read_waiter *w = &r->waiters[i];
+        struct command_slot *slot = commands_slot_find(s, w->slot_token);
 
-        if (!slot || !w->is_served || w->is_check != is_check) {
+        if (!slot || !w->uses_current_read || w->is_check_config != is_check) {
             continue;
         }
         if (code) {
@@ -130,14 +132,14 @@ static void answer_served(struct server *s, bool is_check, int code, struct buf 
 }
 
 /* Ends the requests that are overdue, and forgets those that have ended. */
-static void sweep_waiters(struct server *s, struct file_reader *r)
+static void expire_waiters(struct server *s, struct config_file_reader *r)
 {
     uint32_t kept = 0;
 
     for (uint32_t i = 0; i < r->waiters_count; i++) {
-        struct command_slot *slot = commands_slot_find(s, r->waiters[i].token);
+        struct command_slot *slot = commands_slot_find(s, r->waiters[i].slot_token);
 
-        if (slot && s->now >= r->waiters[i].until) {
+        if (slot && s->now >= r->waiters[i].deadline) {
             answer_timeout(s, slot);
         } else if (slot) {
             r->waiters[kept++] = r->waiters[i];
@@ -150,167 +152,168 @@ static void sweep_waiters(struct server *s, struct file_reader *r)
 
 /* Returns true if `fresh` has another node id for the same data directory, which has a member's
  * data. A restart would not apply such an id, but fail. */
-static bool contradicts_data(const struct server *s, const struct config *fresh)
+static bool has_conflicting_node_id(const struct server *s, const struct config *fresh)
 {
     return fresh->node_id != s->config->node_id &&
            strcmp(fresh->data_dir, s->config->data_dir) == 0 &&
            raft_membership(node_raft(s->node))->members_count;
 }
 
-static void show_read(struct server *s, struct raftd_config_read *read)
+static void update_config_status(struct server *s, struct raftd_config_read *read)
 {
-    const bool is_valid = read->code == 0 && !contradicts_data(s, &read->fresh);
+    const bool is_valid = read->code == 0 && !has_conflicting_node_id(s, &read->fresh);
 
-    s->file.state = is_valid ? SERVER_FILE_VALID : SERVER_FILE_INVALID;
-    s->file.needs_restart.size = 0;
+    s->config_file.validity = is_valid ? SERVER_FILE_VALID : SERVER_FILE_INVALID;
+    s->config_file.restart_options.size = 0;
     if (is_valid) {
-        raftd_list_restart_options(s, &read->fresh, &s->file.needs_restart);
+        raftd_list_restart_options(s, &read->fresh, &s->config_file.restart_options);
     }
 }
 
-static void finish_read(struct server *s, struct file_reader *r)
+static void finish_config_read(struct server *s, struct config_file_reader *r)
 {
     struct buf answer = BUF_INIT;
 
-    if (r->read.checks) {
-        raftd_check(s, &r->read, &answer);
-        answer_served(s, true, 0, &answer);
+    if (r->current_read.is_for_check) {
+        raftd_answer_check_config(s, &r->current_read, &answer);
+        answer_waiters_of_read(s, true, 0, &answer);
     }
-    if (r->read.reloads) {
-        const int code = raftd_reload(s, &r->read, &answer);
+    if (r->current_read.is_for_reload) {
+        const int code = raftd_reload(s, &r->current_read, &answer);
 
-        answer_served(s, false, code, &answer);
-        r->stop_at = r->reload_is_next ? r->stop_at : 0;
+        answer_waiters_of_read(s, false, code, &answer);
+        r->delay_stop_until = r->is_reload_pending ? r->delay_stop_until : 0;
     }
-    show_read(s, &r->read);
-    commands_views_ask(s, r->views);
-    r->hangs_at = r->views = 0;
-    read_done(&r->read);
+    update_config_status(s, &r->current_read);
+    commands_ask_leader_report(s, r->covered_status_count);
+    r->counts_as_hung_at = r->covered_status_count = 0;
+    free_config_read(&r->current_read);
 }
 
-static void begin_read(struct server *s, struct file_reader *r)
+static void begin_config_read(struct server *s, struct config_file_reader *r)
 {
-    r->read.source = s->source;
-    r->read.old = *s->config;
-    r->read.reloads = r->reload_is_next;
-    r->read.checks = r->check_is_next;
-    r->reload_is_next = r->check_is_next = false;
+    r->current_read.source = s->config_source;
+    r->current_read.active_config = *s->config;
+    r->current_read.is_for_reload = r->is_reload_pending;
+    r->current_read.is_for_check = r->is_check_pending;
+    r->is_reload_pending = r->is_check_pending = false;
     for (uint32_t i = 0; i < r->waiters_count; i++) {
-        r->waiters[i].is_served = true;
+        r->waiters[i].uses_current_read = true;
     }
-    r->views = s->views.count;
-    r->hangs_at = s->now + BACKGROUND_JOB_HANGS_MS;
+    r->covered_status_count = s->pending_status.count;
+    r->counts_as_hung_at = s->now + BACKGROUND_JOB_HANGS_MS;
     background_job_begin(r->job);
 }
 
 /* Schedules a reload for the next read. The group of [admin] is looked up first, so that the answer
  * covers both. */
-static void queue_reload(struct server *s, struct file_reader *r)
+static void queue_reload(struct server *s, struct config_file_reader *r)
 {
-    if (!r->reload_is_next) {
-        raftd_group_refresh(s);
+    if (!r->is_reload_pending) {
+        raftd_admin_group_refresh(s);
     }
-    if (!r->stop_at && !r->has_delayed_stop) {
-        r->stop_at = s->now + STOP_WAIT_MS;
+    if (!r->delay_stop_until && !r->has_delayed_stop) {
+        r->delay_stop_until = s->now + STOP_WAIT_MS;
     }
     r->has_delayed_stop = s->stop_wanted;
-    r->reload_is_next = true;
+    r->is_reload_pending = true;
     s->reload_wanted = false;
 }
 
-static bool is_read_due(const struct server *s, const struct file_reader *r)
+static bool is_read_due(const struct server *s, const struct config_file_reader *r)
 {
-    return (s->views.count || r->reload_is_next || r->check_is_next) &&
-           !background_job_is_busy(r->job) && !raftd_group_is_awaited(s);
+    return (s->pending_status.count || r->is_reload_pending || r->is_check_pending) &&
+           !background_job_is_busy(r->job) && !raftd_awaits_group_lookup(s);
 }
 
 /* ---- Checking the certificate files ---- */
 
-static void begin_cert_poll(struct server *s, struct file_reader *r)
+static void begin_cert_poll(struct server *s, struct config_file_reader *r)
 {
     r->cert_poll = raftd_cert_poll_begin(s);
-    r->hangs_at = s->now + BACKGROUND_JOB_HANGS_MS;
+    r->counts_as_hung_at = s->now + BACKGROUND_JOB_HANGS_MS;
     background_job_begin(r->job);
 }
 
-static void finish_cert_poll(struct server *s, struct file_reader *r)
+static void finish_cert_poll(struct server *s, struct config_file_reader *r)
 {
-    raftd_cert_poll_take(s, r->cert_poll);
+    raftd_cert_poll_apply(s, r->cert_poll);
     raftd_cert_poll_free(r->cert_poll);
     r->cert_poll = NULL;
-    r->hangs_at = 0;
+    r->counts_as_hung_at = 0;
 }
 
 /* Returns when the certificate files are to be checked next, or UINT64_MAX. A pending reload goes
  * first, because it may name other files. Other reads do not, because a steady flow of them would
  * leave no time for the check. */
-static mono_ms cert_poll_due(const struct server *s, const struct file_reader *r)
+static mono_ms cert_poll_due(const struct server *s, const struct config_file_reader *r)
 {
-    return background_job_is_busy(r->job) || r->reload_is_next ? UINT64_MAX
-                                                               : raftd_cert_poll_due(s);
+    return background_job_is_busy(r->job) || r->is_reload_pending ? UINT64_MAX
+                                                                  : raftd_cert_poll_due(s);
 }
 
 /* ---- Opening, the turn, and closing ---- */
 
-void raftd_file_open(struct server *s)
+void raftd_config_reader_open(struct server *s)
 {
-    struct file_reader *r = s->file.reader = mem_zalloc(sizeof *r);
+    struct config_file_reader *r = s->config_file.reader = mem_zalloc(sizeof *r);
 
     r->job = background_job_open(s->base, "raftd-conf", run_job, r);
 }
 
-void raftd_file_turn(struct server *s)
+void raftd_config_reader_turn(struct server *s)
 {
-    struct file_reader *r = s->file.reader;
+    struct config_file_reader *r = s->config_file.reader;
 
     if (s->reload_wanted) {
         queue_reload(s, r);
     }
     if (background_job_collect(r->job, 0)) {
-        (r->cert_poll ? finish_cert_poll : finish_read)(s, r);
+        (r->cert_poll ? finish_cert_poll : finish_config_read)(s, r);
     }
-    sweep_waiters(s, r);
-    r->stop_at = s->now < r->stop_at ? r->stop_at : 0;
+    expire_waiters(s, r);
+    r->delay_stop_until = s->now < r->delay_stop_until ? r->delay_stop_until : 0;
     if (s->now >= cert_poll_due(s, r)) {
         begin_cert_poll(s, r);
     } else if (is_read_due(s, r)) {
-        begin_read(s, r);
-    } else if (background_job_is_busy(r->job) && s->now >= r->hangs_at) {
-        s->file.state = SERVER_FILE_UNKNOWN;
-        s->file.needs_restart.size = r->hangs_at = r->views = 0;
-        commands_views_ask(s, s->views.count);
+        begin_config_read(s, r);
+    } else if (background_job_is_busy(r->job) && s->now >= r->counts_as_hung_at) {
+        s->config_file.validity = SERVER_FILE_UNKNOWN;
+        s->config_file.restart_options.size = r->counts_as_hung_at = r->covered_status_count = 0;
+        commands_ask_leader_report(s, s->pending_status.count);
     }
 }
 
-bool raftd_file_delays_stop(const struct server *s)
+bool raftd_reload_delays_stop(const struct server *s)
 {
-    return s->file.reader->stop_at != 0;
+    return s->config_file.reader->delay_stop_until != 0;
 }
 
-mono_ms raftd_file_due(const struct server *s)
+mono_ms raftd_config_reader_due(const struct server *s)
 {
-    const struct file_reader *r = s->file.reader;
-    mono_ms due = mono_earlier(r->stop_at ? r->stop_at : UINT64_MAX, cert_poll_due(s, r));
+    const struct config_file_reader *r = s->config_file.reader;
+    mono_ms due =
+        mono_earlier(r->delay_stop_until ? r->delay_stop_until : UINT64_MAX, cert_poll_due(s, r));
 
     for (uint32_t i = 0; i < r->waiters_count; i++) {
-        due = mono_earlier(due, r->waiters[i].until);
+        due = mono_earlier(due, r->waiters[i].deadline);
     }
-    if (s->views.count && background_job_is_busy(r->job)) {
-        due = mono_earlier(due, r->hangs_at);
+    if (s->pending_status.count && background_job_is_busy(r->job)) {
+        due = mono_earlier(due, r->counts_as_hung_at);
     }
     return is_read_due(s, r) ? s->now : due;
 }
 
-void raftd_file_close(struct server *s)
+void raftd_config_reader_close(struct server *s)
 {
-    struct file_reader *r = s->file.reader;
+    struct config_file_reader *r = s->config_file.reader;
 
-    buf_done(&s->file.needs_restart);
+    buf_done(&s->config_file.restart_options);
     if (r && background_job_close(r->job, BACKGROUND_JOB_HANGS_MS)) {
-        read_done(&r->read);
+        free_config_read(&r->current_read);
         raftd_cert_poll_free(r->cert_poll);
         mem_free(r->waiters);
         mem_free(r);
     }
-    s->file.reader = NULL;
+    s->config_file.reader = NULL;
 }

@@ -25,12 +25,12 @@ enum inbox_kind {
 struct inbox_item {
     enum inbox_kind kind;
     raft_id from;
-    struct peer_dial_failure signs; /* UNREACHABLE */
+    struct peer_dial_failure dial_failure; /* UNREACHABLE */
     union {
         struct peer_msg message;      /* owned */
         struct peer_hello *hello;     /* owned */
         struct peer_refusal *refusal; /* owned; UNREACHABLE uses code and why */
-        char *host;                   /* owned */
+        char *dialer_host;            /* owned */
     };
 };
 
@@ -75,7 +75,8 @@ static void peer_refused_cb(void *arg, raft_id peer, const struct peer_refusal *
     inbox_push(s, INBOX_REFUSED, peer)->refusal = mem_dup(refusal, sizeof *refusal);
 }
 
-static int peer_check_cb(void *arg, const struct peer_hello *hello, struct peer_refusal *refusal)
+static int peer_check_hello_cb(void *arg, const struct peer_hello *hello,
+                               struct peer_refusal *refusal)
 {
     struct server *s = arg;
     int code = node_hello_check(s->node, hello, refusal);
@@ -86,24 +87,24 @@ static int peer_check_cb(void *arg, const struct peer_hello *hello, struct peer_
          * concern this node. */
         struct peer_refusal ours = *refusal;
         ours.cluster = (struct uuid){{0}};
-        ours.index = 0;
+        ours.removal_index = 0;
         peer_refused_cb(s, hello->id, &ours);
     }
     return code;
 }
 
-static int peer_check_copy_cb(void *arg, const struct peer_hello *hello, const char *reached,
-                              struct peer_refusal *refusal)
+static int peer_check_data_copy_cb(void *arg, const struct peer_hello *hello, const char *reached,
+                                   struct peer_refusal *refusal)
 {
     const struct server *s = arg;
 
-    return node_copy_check(s->node, hello, reached, refusal);
+    return node_check_copied_store(s->node, hello, reached, refusal);
 }
 
 /* Queues a failure to connect to a peer. It replaces an earlier failure of that peer in the same
  * turn. */
-static void peer_failed_cb(void *arg, raft_id peer, int code, const char *why,
-                           struct peer_dial_failure signs)
+static void peer_dial_failed_cb(void *arg, raft_id peer, int code, const char *why,
+                                struct peer_dial_failure signs)
 {
     struct inbox_item *item = inbox_find(arg, INBOX_UNREACHABLE, peer);
 
@@ -111,12 +112,12 @@ static void peer_failed_cb(void *arg, raft_id peer, int code, const char *why,
         item = inbox_push(arg, INBOX_UNREACHABLE, peer);
         item->refusal = mem_zalloc(sizeof *item->refusal);
     }
-    item->signs = signs;
+    item->dial_failure = signs;
     item->refusal->code = code;
     (void)snprintf(item->refusal->why, sizeof item->refusal->why, "%s", why);
 }
 
-static void peer_greeting_cb(void *arg, struct peer_hello *out)
+static void get_own_hello_cb(void *arg, struct peer_hello *out)
 {
     const struct server *s = arg;
 
@@ -131,13 +132,13 @@ static enum node_relation peer_relation_cb(void *arg, const struct peer_hello *h
 }
 
 /* Queues a peer's hello. As with refusals, only the last one of each peer in a turn counts. */
-static void peer_hello_cb(void *arg, const struct peer_hello *hello)
+static void peer_hello_received_cb(void *arg, const struct peer_hello *hello)
 {
     struct inbox_item *item = inbox_find(arg, INBOX_HELLO, hello->id);
 
     if (item) {
         /* A peer says hello on its own connection and on ours, and one of the two may lack the
-         * cluster id. Keep the one that has it, as node_hello() does. */
+         * cluster id. Keep the one that has it, as node_on_hello() does. */
         bool same = item->hello->process == hello->process &&
                     item->hello->incarnation == hello->incarnation;
         if (!same || uuid_is_set(&hello->cluster) || !uuid_is_set(&item->hello->cluster)) {
@@ -160,7 +161,7 @@ static void peer_message_cb(void *arg, raft_id from, struct peer_msg *msg)
     inbox_push(s, INBOX_MESSAGE, from)->message = *msg;
 }
 
-static void peer_down_cb(void *arg, raft_id peer)
+static void peer_link_down_cb(void *arg, raft_id peer)
 {
     if (!inbox_find(arg, INBOX_LINK_DOWN, peer)) {
         (void)inbox_push(arg, INBOX_LINK_DOWN, peer);
@@ -178,37 +179,37 @@ static void peer_gone_cb(void *arg, raft_id peer)
     }
 }
 
-static void peer_called_cb(void *arg, const char *host, const struct uuid *cluster)
+static void dialed_by_stranger_cb(void *arg, const char *host, const struct uuid *cluster)
 {
     struct server *s = arg;
     const struct uuid ours = calls_cluster(&s->calls);
 
     if (!(cluster && uuid_equal(cluster, &ours)) && !inbox_find(s, INBOX_CALLED, 0)) {
-        inbox_push(s, INBOX_CALLED, 0)->host = mem_strdup(host);
+        inbox_push(s, INBOX_CALLED, 0)->dialer_host = mem_strdup(host);
     }
 }
 
-struct net_ops raftd_inbox_ops(struct server *s)
+struct net_ops raftd_inbox_net_callbacks(struct server *s)
 {
     return (struct net_ops){.arg = s,
-                            .greeting = peer_greeting_cb,
-                            .check = peer_check_cb,
-                            .check_copy = peer_check_copy_cb,
-                            .relation = peer_relation_cb,
-                            .hello = peer_hello_cb,
+                            .get_own_hello = get_own_hello_cb,
+                            .check_hello = peer_check_hello_cb,
+                            .check_copied_data = peer_check_data_copy_cb,
+                            .get_peer_relation = peer_relation_cb,
+                            .on_hello = peer_hello_received_cb,
                             .message = peer_message_cb,
-                            .link_down = peer_down_cb,
-                            .gone = peer_gone_cb,
-                            .refused = peer_refused_cb,
-                            .called = peer_called_cb,
-                            .admits = server_peer_port_admits,
-                            .failed = peer_failed_cb};
+                            .link_down = peer_link_down_cb,
+                            .on_peer_gone = peer_gone_cb,
+                            .on_refused_by_peer = peer_refused_cb,
+                            .on_dialled_by_member = dialed_by_stranger_cb,
+                            .admits_connection = server_peer_port_admits,
+                            .on_dial_failed = peer_dial_failed_cb};
 }
 
 /* ---- The turn ---- */
 
 /* Frees the inbox's array after a burst, when a turn has used less than a quarter of it. */
-static void inbox_trim(struct server *s, uint32_t used)
+static void inbox_free_if_oversized(struct server *s, uint32_t used)
 {
     if (s->inbox_capacity > INBOX_KEEP && used < s->inbox_capacity / 4) {
         mem_free(s->inbox);
@@ -217,7 +218,7 @@ static void inbox_trim(struct server *s, uint32_t used)
     }
 }
 
-static void inbox_message(struct server *s, struct inbox_item *item)
+static void inbox_deliver_message(struct server *s, struct inbox_item *item)
 {
     uint64_t term = item->message.type == PEER_RAFT ? item->message.raft.term : 0;
 
@@ -226,11 +227,11 @@ static void inbox_message(struct server *s, struct inbox_item *item)
         peer_msg_done(&item->message);
         return;
     }
-    if (node_message(s->node, item->from, &item->message) ||
-        (s->impossible_logged_at && s->now < s->impossible_logged_at + IMPOSSIBLE_LOG_MS)) {
+    if (node_on_message(s->node, item->from, &item->message) ||
+        (s->invalid_term_logged_at && s->now < s->invalid_term_logged_at + IMPOSSIBLE_LOG_MS)) {
         return;
     }
-    s->impossible_logged_at = s->now;
+    s->invalid_term_logged_at = s->now;
     log_error("raft",
               "messages ignored: a member sends impossible terms or indexes; stop it, and if its "
               "own data has them, reset it (raftctl reset); if all other members have them, reset "
@@ -244,11 +245,11 @@ static void inbox_deliver(struct server *s, struct inbox_item *item)
 
     switch (item->kind) {
     case INBOX_MESSAGE:
-        inbox_message(s, item);
+        inbox_deliver_message(s, item);
         break;
     case INBOX_HELLO:
-        node_hello(n, item->hello);
-        node_link_up(n, item->hello->id, net_address(s->net, item->hello->id));
+        node_on_hello(n, item->hello);
+        node_link_up(n, item->hello->id, net_link_address(s->net, item->hello->id));
         commands_audit_send(s, item->hello->id);
         mem_free(item->hello);
         break;
@@ -264,29 +265,30 @@ static void inbox_deliver(struct server *s, struct inbox_item *item)
         node_peer_gone(n, item->from);
         break;
     case INBOX_REFUSED:
-        node_refused(n, item->from, item->refusal);
+        node_on_peer_refusal(n, item->from, item->refusal);
         mem_free(item->refusal);
         break;
     case INBOX_UNREACHABLE:
-        if (item->signs.is_mute) {
-            node_peer_mute(n, item->from);
+        if (item->dial_failure.accepted_but_silent) {
+            node_on_dial_unanswered(n, item->from);
         }
-        node_unreachable(n, item->from, item->refusal->code, item->refusal->why, item->signs);
+        node_unreachable(n, item->from, item->refusal->code, item->refusal->why,
+                         item->dial_failure);
         mem_free(item->refusal);
         break;
     case INBOX_CALLED:
-        node_dialed_by_stranger(n, item->host);
-        mem_free(item->host);
+        node_dialed_by_stranger(n, item->dialer_host);
+        mem_free(item->dialer_host);
         break;
     }
 }
 
-void raftd_inbox_feed(struct server *s)
+void raftd_inbox_deliver_all(struct server *s)
 {
     for (uint32_t i = 0; i < s->inbox_count; i++) {
         inbox_deliver(s, &s->inbox[i]);
     }
-    inbox_trim(s, s->inbox_count);
+    inbox_free_if_oversized(s, s->inbox_count);
     s->inbox_count = 0;
     if (s->inbox_dropped) {
         log_warning("raftd", "too many messages from members at once: the rest were dropped",
@@ -302,7 +304,7 @@ void raftd_inbox_free(struct server *s)
         if (item->kind == INBOX_MESSAGE) {
             peer_msg_done(&item->message);
         } else if (item->kind == INBOX_CALLED) {
-            mem_free(item->host);
+            mem_free(item->dialer_host);
         } else if (item->kind == INBOX_HELLO) {
             mem_free(item->hello);
         } else if (item->kind == INBOX_REFUSED || item->kind == INBOX_UNREACHABLE) {

@@ -43,10 +43,10 @@ static const char help[] =
     "available yet, 70 bug.\n";
 
 struct daemon_options {
-    const char *path; /* the value of -c; NULL for the default */
-    struct config_source source;
+    const char *config_path; /* the value of -c; NULL for the default */
+    struct config_source config_source;
     const char **overrides; /* owned */
-    bool check, dump;
+    bool check_config, dump_config;
 };
 
 static int usage_error(void)
@@ -61,7 +61,7 @@ static int flush_stdout(void)
     return fflush(stdout) || ferror(stdout) ? RD_EXIT_IO : 0;
 }
 
-static int print_and_end(const char *text)
+static int print_and_flush(const char *text)
 {
     (void)fputs(text, stdout);
     return flush_stdout();
@@ -74,10 +74,10 @@ static int add_override(struct daemon_options *o, const char *text)
     /* This checks only the form. config/ checks the option itself. */
     if (!equals || !memchr(text, '.', (size_t)(equals - text))) {
         (void)fprintf(stderr, "raftd: -o %.*s: expected SECTION.KEY=VALUE, such as -o node.id=1\n",
-                      config_shown_size(text), text);
+                      config_size_before_secret(text), text);
         return usage_error();
     }
-    o->overrides[o->source.overrides_count++] = text;
+    o->overrides[o->config_source.overrides_count++] = text;
     return 0;
 }
 
@@ -95,7 +95,7 @@ static const struct option long_options[] = {
 
 /* Returns the length of "--NAME" if `word` is an unknown option of the form --NAME=VALUE, and
  * otherwise 0. getopt's own message would print the value, too. */
-static int unknown_with_value(const char *word)
+static int unknown_option_name_size(const char *word)
 {
     const size_t size = strcspn(word, "=");
 
@@ -117,7 +117,7 @@ static int options_parse(int argc, char **argv, struct daemon_options *o)
     int c;
 
     for (int i = 1; i < argc; i++) {
-        const int size = unknown_with_value(argv[i]);
+        const int size = unknown_option_name_size(argv[i]);
 
         if (size) {
             (void)fprintf(stderr, "raftd: unrecognized option '%.*s'\n", size, argv[i]);
@@ -128,7 +128,7 @@ static int options_parse(int argc, char **argv, struct daemon_options *o)
     while ((c = getopt_long(argc, argv, "c:o:hV", long_options, NULL)) != -1) {
         switch (c) {
         case 'c':
-            o->path = optarg;
+            o->config_path = optarg;
             break;
         case 'o':
             if (add_override(o, optarg)) {
@@ -136,22 +136,22 @@ static int options_parse(int argc, char **argv, struct daemon_options *o)
             }
             break;
         case OPTION_CHECK:
-            o->check = true;
+            o->check_config = true;
             break;
         case OPTION_DUMP:
-            o->dump = true;
+            o->dump_config = true;
             break;
         case 'h':
-            return print_and_end(help) ? -RD_EDISK : 1;
+            return print_and_flush(help) ? -RD_EDISK : 1;
         case 'V':
-            return print_and_end("raftd " RAFTD_VERSION "\n") ? -RD_EDISK : 1;
+            return print_and_flush("raftd " RAFTD_VERSION "\n") ? -RD_EDISK : 1;
         default:
             return usage_error(); /* getopt has named the option */
         }
     }
     if (optind < argc) {
         const char *word = argv[optind];
-        const int size = config_shown_size(word);
+        const int size = config_size_before_secret(word);
 
         (void)fprintf(stderr, "raftd: unexpected argument '%.*s%s'\n", size, word,
                       word[size] ? "..." : "");
@@ -168,14 +168,14 @@ static void print_errors(struct buf *errors)
 
 /* Reports that the file in `errors` is awaited, also for `systemctl status`. Returns -EAGAIN, whose
  * exit status makes the service manager repeat the start. */
-static int ask_for_restart(struct buf *errors)
+static int request_service_restart(struct buf *errors)
 {
     struct buf status = BUF_INIT;
     struct systemd systemd;
 
     buf_printf(&status, "waiting for a file: %s", buf_str(errors));
     systemd_init(&systemd);
-    systemd_status(&systemd, buf_str(&status));
+    systemd_send_status(&systemd, buf_str(&status));
     systemd_done(&systemd);
     buf_done(&status);
     buf_printf(errors,
@@ -190,16 +190,17 @@ static int ask_for_restart(struct buf *errors)
  * configuration error: its files have worked before, and after a boot an agent may still be writing
  * them. This holds for any fault, because the agent may set the content, owner and mode in any
  * order. */
-static int check_files(const struct daemon_options *o, const struct config *config)
+static int check_configured_files(const struct daemon_options *o, const struct config *config)
 {
     struct buf errors = BUF_INIT;
-    int code = raftd_files_check(config, o->source.path, &errors);
+    int code = raftd_check_configured_files(config, o->config_source.path, &errors);
 
-    if (code == 0 && o->check) {
-        code = raftd_data_check(config, o->source.path, &errors);
-        code = code ? code : raftd_files_check_as_service(config, o->source.path, &errors);
-    } else if (code && !o->check && store_has_run(config->data_dir, config->node_id)) {
-        code = ask_for_restart(&errors);
+    if (code == 0 && o->check_config) {
+        code = raftd_check_data_dir(config, o->config_source.path, &errors);
+        code = code ? code : raftd_files_check_as_service(config, o->config_source.path, &errors);
+    } else if (code && !o->check_config &&
+               store_has_run_as_member(config->data_dir, config->node_id)) {
+        code = request_service_restart(&errors);
     }
     print_errors(&errors);
     return code;
@@ -208,9 +209,9 @@ static int check_files(const struct daemon_options *o, const struct config *conf
 static int load_config(struct daemon_options *o, struct config *config, struct buf *warnings)
 {
     struct buf errors = BUF_INIT;
-    int code = config_source_open(&o->source, o->path, &errors);
+    int code = config_source_open(&o->config_source, o->config_path, &errors);
 
-    code = code ? code : config_source_load(&o->source, config, &errors, warnings);
+    code = code ? code : config_source_load(&o->config_source, config, &errors, warnings);
     print_errors(&errors);
     return code;
 }
@@ -231,70 +232,72 @@ static void raise_descriptor_limit(void)
 
 static int run_server(struct server *server)
 {
-    struct memory *memory = memory_open();
+    struct memory_trimmer *memory = memory_thread_open();
     const int code = raftd_run(server);
 
-    memory_close(memory);
+    memory_thread_close(memory);
     return code;
 }
 
-static int serve(struct config *config, const struct config_source *source, struct buf *warnings)
+static int open_and_run_server(struct config *config, const struct config_source *source,
+                               struct buf *warnings)
 {
     struct systemd systemd;
     struct server *server = NULL;
 
     log_init(config->log_level, config->log_format);
-    log_use_thread(server_file_timeout_ms(config));
+    log_start_writer_thread(server_file_timeout_ms(config));
     evlog_init();
-    raftd_config_warn(warnings);
+    raftd_log_config_warnings(warnings);
     raise_descriptor_limit();
-    memory_tune();
+    memory_configure_allocators();
     systemd_init(&systemd);
     int code = raftd_open(config, source, &systemd, &server);
     code = code ? code : run_server(server);
     code = code == -ECANCELED ? 0 : code;
     raftd_close(server);
     systemd_done(&systemd);
-    log_notice("raftd", "stopped", LOG_I64("exit", err_exit_daemon(code)));
+    log_notice("raftd", "stopped", LOG_I64("exit", err_raftd_exit_status(code)));
     log_flush();
-    return err_exit_daemon(code);
+    return err_raftd_exit_status(code);
 }
 
-static int run(struct daemon_options *o)
+static int load_config_and_run(struct daemon_options *o)
 {
     static struct config config; /* too large for the stack */
     struct buf warnings = BUF_INIT;
 
     int code = load_config(o, &config, &warnings);
-    if (code || o->check || o->dump) {
+    if (code || o->check_config || o->dump_config) {
         print_errors(&warnings);
     }
     if (code) {
-        return err_exit_daemon(code);
+        return err_raftd_exit_status(code);
     }
-    if (o->dump) {
-        config_dump(&config, o->source.path, stdout);
+    if (o->dump_config) {
+        config_dump(&config, o->config_source.path, stdout);
         return flush_stdout();
     }
-    code = check_files(o, &config);
+    code = check_configured_files(o, &config);
     if (code) {
         buf_done(&warnings);
-        return err_exit_daemon(code);
+        return err_raftd_exit_status(code);
     }
-    const char *name = o->source.is_missing ? "environment" : o->source.path;
-    raftd_certs_advise(&config, name, &warnings);
-    raftd_users_advise(&config, &warnings);
-    if (o->check) {
-        raftd_allow_advise(&config, name, &warnings);
-        raftd_locks_advise(&config, name, &warnings);
-        server_address_advise(&config, name, &warnings);
-        server_cgroups_advise(&config, name, &warnings);
+    const char *name =
+        o->config_source.is_default_file_missing ? "environment" : o->config_source.path;
+    raftd_certs_put_warnings(&config, name, &warnings);
+    raftd_warn_of_user_prefixes(&config, &warnings);
+    if (o->check_config) {
+        raftd_warn_of_unknown_accounts(&config, name, &warnings);
+        raftd_warn_of_hidden_locks(&config, name, &warnings);
+        server_warn_if_unreachable(&config, name, &warnings);
+        server_cgroups_put_warnings(&config, name, &warnings);
         print_errors(&warnings);
         (void)printf("%s: valid\n", name);
         return flush_stdout();
     }
-    o->source.node_id = config.node_id;
-    return serve(&config, &o->source, &warnings);
+    o->config_source.node_id = config.node_id;
+    return open_and_run_server(&config, &o->config_source, &warnings);
 }
 
 int main(int argc, char **argv)
@@ -302,20 +305,20 @@ int main(int argc, char **argv)
     static char name[] = "raftd";
     struct daemon_options o = {0};
 
-    stop_init();
+    stop_install_handlers();
     if (stdfd_ensure_open()) {
         return RD_EXIT_IO; /* there is no place for an error message */
     }
-    modules_exclude();
-    config_set_id_readers((struct config_id_readers){store_node_id, tls_node_id, false});
+    modules_disable_if_static();
+    config_set_id_readers((struct config_id_readers){store_node_id, tls_read_cert_node_id, false});
     if (argc > 0) {
         argv[0] = name; /* the prefix of getopt's messages */
     }
     o.overrides = mem_alloc((size_t)argc * sizeof *o.overrides); /* at most one per argument */
-    o.source.overrides = o.overrides;
+    o.config_source.overrides = o.overrides;
     int code = options_parse(argc, argv, &o);
-    int status = code == 0 ? run(&o) : code > 0 ? 0 : err_exit_daemon(code);
-    config_source_done(&o.source);
+    int status = code == 0 ? load_config_and_run(&o) : code > 0 ? 0 : err_raftd_exit_status(code);
+    config_source_done(&o.config_source);
     mem_free(o.overrides);
     return status;
 }

@@ -11,7 +11,7 @@
 
 enum { NAME_SIZE = sizeof((struct config *)0)->node_name };
 
-static void encode(const struct server *s, const char *name, struct buf *out)
+static void encode_name_file(const struct server *s, const char *name, struct buf *out)
 {
     char padded[NAME_SIZE] = "";
 
@@ -22,21 +22,21 @@ static void encode(const struct server *s, const char *name, struct buf *out)
 
 /* Returns the name in the file content `found`, or "" if there is none or it is corrupt. The result
  * points into `found`. */
-static const char *decode(const struct server *s, struct buf *found)
+static const char *decode_name_file(const struct server *s, struct buf *found)
 {
     struct buf again = BUF_INIT;
 
-    encode(s, buf_str(found), &again);
+    encode_name_file(s, buf_str(found), &again);
     const bool is_whole = again.size == found->size && !memcmp(again.data, found->data, again.size);
     buf_done(&again);
     return is_whole ? buf_str(found) : "";
 }
 
-static void follow_or_keep(struct server *s, const char *last)
+static void handle_host_name_change(struct server *s, const char *last)
 {
     char *name = s->config->node_name;
 
-    if (tls_context_is_prepared(s->certs)) {
+    if (tls_context_made_by_raftctl(s->certs)) {
         log_notice("raftd", "the host has a new name, and the member keeps its own",
                    LOG_STR("name", last), LOG_STR("host", name),
                    LOG_STR("advice", "to rename the member, set name in [node]"));
@@ -49,20 +49,20 @@ static void follow_or_keep(struct server *s, const char *last)
     }
 }
 
-void raftd_own_name_open(struct server *s)
+void raftd_own_name_restore(struct server *s)
 {
     const bool is_of_host = config_origin(s->config, "node", "name").is_computed;
     struct buf found = BUF_INIT, content = BUF_INIT;
     struct store_cache_file *file =
         store_cache_file_open(s->config->data_dir, "name", NAME_SIZE + sizeof(uint32_t), &found);
-    const char *last = decode(s, &found);
+    const char *last = decode_name_file(s, &found);
 
     if (is_of_host && last[0] && strcmp(last, s->config->node_name) != 0) {
-        follow_or_keep(s, last);
+        handle_host_name_change(s, last);
     }
     const char *next = is_of_host ? s->config->node_name : "";
     if (file && strcmp(last, next) != 0) {
-        encode(s, next, &content);
+        encode_name_file(s, next, &content);
         store_cache_file_write(file, &content);
     }
     if (file) {
@@ -72,9 +72,9 @@ void raftd_own_name_open(struct server *s)
     buf_done(&content);
 }
 
-void raftd_own_name_keep(const struct server *s, struct config *fresh)
+void raftd_own_name_keep_on_reload(const struct server *s, struct config *fresh)
 {
-    if (tls_context_is_prepared(s->certs) && config_origin(fresh, "node", "name").is_computed &&
+    if (tls_context_made_by_raftctl(s->certs) && config_origin(fresh, "node", "name").is_computed &&
         config_origin(s->config, "node", "name").is_computed) {
         memcpy(fresh->node_name, s->config->node_name, NAME_SIZE);
     }

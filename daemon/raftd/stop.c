@@ -12,12 +12,12 @@ static volatile sig_atomic_t first; /* the first stop signal; 0 if none has arri
 static mono_ms first_at;            /* set before `first` and read after it, in one thread */
 static volatile sig_atomic_t reload_asked;
 
-int stop_signal(void)
+int stop_received_signal(void)
 {
     return first;
 }
 
-static void end_now(int number)
+static void terminate_by_signal(int number)
 {
     sigset_t mask;
 
@@ -31,17 +31,17 @@ static void end_now(int number)
     _exit(128 + number); /* the first process of a container ignores its own signal */
 }
 
-void stop_take_signal(int number)
+void stop_handle_signal(int number)
 {
     if (first == 0) {
         first_at = mono_now_ms();
         first = number;
     } else if (mono_now_ms() >= first_at + STOP_REPEAT_MS) {
-        end_now(number);
+        terminate_by_signal(number);
     }
 }
 
-bool stop_reload_asked(void)
+bool stop_got_early_sighup(void)
 {
     return reload_asked;
 }
@@ -52,9 +52,9 @@ static void record_reload_signal(int number)
     reload_asked = 1;
 }
 
-void stop_init(void)
+void stop_install_handlers(void)
 {
-    struct sigaction action = {.sa_handler = stop_take_signal, .sa_flags = SA_RESTART};
+    struct sigaction action = {.sa_handler = stop_handle_signal, .sa_flags = SA_RESTART};
     struct sigaction reload = {.sa_handler = record_reload_signal, .sa_flags = SA_RESTART};
 
     first = 0;

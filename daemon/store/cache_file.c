@@ -19,10 +19,10 @@ enum { STEP = 16 << 10 }; /* bytes by which the file grows */
 struct store_cache_file {
     struct store_worker worker;
     struct buf dir, path, content;
-    bool is_writing, hangs;
+    bool is_writing, has_wait_timed_out;
     bool
-        is_name_synced; /* the file's directory entry is durable. Only the writing thread uses this */
-    int code;           /* of the last write */
+        is_dir_entry_synced; /* the file's directory entry is durable. Only the writing thread uses this */
+    int last_write_code; /* of the last write */
 };
 
 static void read_file(const char *path, size_t size_max, struct buf *out)
@@ -43,7 +43,7 @@ static int write_file(void *cache_file, const void *job)
 {
     struct store_cache_file *m = cache_file;
     const struct buf *content = job;
-    int fd = open(m->worker.path, O_RDWR | O_CREAT | FILE_FLAGS, 0600);
+    int fd = open(m->worker.env_path, O_RDWR | O_CREAT | FILE_FLAGS, 0600);
 
     if (fd < 0) {
         return -errno;
@@ -55,18 +55,18 @@ static int write_file(void *cache_file, const void *job)
     }
     code = code || fdatasync(fd) == 0 ? code : -errno;
     (void)close(fd);
-    code = code || m->is_name_synced ? code : fd_sync_dir(AT_FDCWD, (const char *)m->dir.data);
-    m->is_name_synced = code == 0;
+    code = code || m->is_dir_entry_synced ? code : fd_sync_dir(AT_FDCWD, (const char *)m->dir.data);
+    m->is_dir_entry_synced = code == 0;
     return code;
 }
 
-static void record_result(struct store_cache_file *m, int code)
+static void record_write_result(struct store_cache_file *m, int code)
 {
-    if (code && code != m->code) {
+    if (code && code != m->last_write_code) {
         log_warning("store", "a file cannot be written; raftd continues without it",
                     LOG_STR("path", (const char *)m->path.data), LOG_ERR(code));
     }
-    m->code = code;
+    m->last_write_code = code;
 }
 
 static void cache_file_free(struct store_cache_file *m)
@@ -93,31 +93,31 @@ struct store_cache_file *store_cache_file_open(const char *data_dir, const char 
         }
         store_worker_done(&m->worker);
     }
-    record_result(m, code);
+    record_write_result(m, code);
     cache_file_free(m);
     return NULL;
 }
 
-bool store_cache_file_is_ready(struct store_cache_file *m)
+bool store_cache_file_is_idle(struct store_cache_file *m)
 {
     uint64_t took_us;
     int code;
 
-    if (m->is_writing && store_worker_take(&m->worker, &code, &took_us)) {
+    if (m->is_writing && store_worker_take_result(&m->worker, &code, &took_us)) {
         m->is_writing = false;
-        record_result(m, code);
+        record_write_result(m, code);
     }
     return !m->is_writing;
 }
 
 bool store_cache_file_has_failed(const struct store_cache_file *m)
 {
-    return !m || m->code;
+    return !m || m->last_write_code;
 }
 
 void store_cache_file_write(struct store_cache_file *m, const struct buf *content)
 {
-    store_worker_check_free(&m->worker);
+    store_worker_assert_idle(&m->worker);
     m->content.size = 0;
     buf_put(&m->content, content->data, content->size);
     m->is_writing = true;
@@ -128,16 +128,16 @@ bool store_cache_file_wait(struct store_cache_file *m)
 {
     struct pollfd done = {.fd = m->worker.event_fd, .events = POLLIN};
 
-    if (m->is_writing && !m->hangs) {
-        m->hangs = poll(&done, 1, STORE_CACHE_FILE_WAIT_MS) == 0;
+    if (m->is_writing && !m->has_wait_timed_out) {
+        m->has_wait_timed_out = poll(&done, 1, STORE_CACHE_FILE_WAIT_MS) == 0;
     }
-    return store_cache_file_is_ready(m);
+    return store_cache_file_is_idle(m);
 }
 
 void store_cache_file_close(struct store_cache_file *m)
 {
     if (!store_cache_file_wait(m)) {
-        record_result(m, -ETIMEDOUT); /* the thread keeps the memory until the process ends */
+        record_write_result(m, -ETIMEDOUT); /* the thread keeps the memory until the process ends */
         return;
     }
     store_worker_done(&m->worker);

@@ -18,10 +18,10 @@ enum { STORE_CACHE_FILE_WAIT_MS = 1000 };
  * `found`. Returns NULL if the writing thread cannot be started. */
 struct store_cache_file *store_cache_file_open(const char *data_dir, const char *name,
                                                size_t size_max, struct buf *found);
-bool store_cache_file_is_ready(struct store_cache_file *m); /* true if no write is in progress */
+bool store_cache_file_is_idle(struct store_cache_file *m); /* true if no write is in progress */
 /* true if the last write failed, or `m` is NULL */
 bool store_cache_file_has_failed(const struct store_cache_file *m);
-/* Starts writing a copy of `content` to the file. Call it only if store_cache_file_is_ready(). */
+/* Starts writing a copy of `content` to the file. Call it only if store_cache_file_is_idle(). */
 void store_cache_file_write(struct store_cache_file *m, const struct buf *content);
 /* Waits at most STORE_CACHE_FILE_WAIT_MS for the current write, and returns true if it has ended.
  * After one timeout, later calls do not wait. */

@@ -21,36 +21,38 @@ enum { STORE_TAIL_BYTES = 1 << 20, STORE_TAIL_MS = 1000 };
 
 struct store_backlog { /* a tail, and what it occupies until its commit has completed */
     struct store_tail tail;
-    uint32_t pages; /* of the journal */
-    uint64_t need;  /* bytes in LMDB. Trims do not lower it, because a replay has none */
+    uint32_t journal_pages; /* of the journal */
+    uint64_t
+        lmdb_bytes_needed; /* bytes in LMDB. Trims do not lower it, because a replay has none */
 };
 
 enum store_batch_route { STORE_NO_BATCH, STORE_BY_JOURNAL, STORE_DIRECT_WAITS, STORE_DIRECT };
 
 struct store_committer {
     struct store_writer writer;
-    struct store_worker syncer; /* the journal thread */
+    struct store_worker journal_worker; /* the journal thread */
     struct store_journal journal;
     /* event_fd is readable while a thread has something to report, or the timer has fired */
     int event_fd, timer_fd;
-    struct store_identity identity; /* of log/ */
-    bool is_journal_intact;         /* the journal file was intact when the store was opened */
-    struct store_log_shape shape;   /* includes the batch in flight */
-    struct store_position next;     /* the journal position after the gathering tail */
-    struct store_backlog gathering, writing;
+    struct store_identity identity;   /* of log/ */
+    bool is_journal_intact;           /* the journal file was intact when the store was opened */
+    struct store_log_shape log_shape; /* includes the batch in flight */
+    struct store_journal_position next_position; /* the journal position after the gathering tail */
+    struct store_backlog gathering_tail, committing_tail;
     bool is_committing;
     /* when the gathering tail is committed; UINT64_MAX if it is empty, 0 if the timer has fired */
-    mono_ms due;
-    int failure; /* the error code of a failed commit, or 0 */
+    mono_ms commit_due_at;
+    int commit_error; /* the error code of a failed commit, or 0 */
 
-    enum store_batch_route route;
+    enum store_batch_route batch_route;
     struct store_batch batch;
-    uint64_t pages, need;           /* journal pages and LMDB bytes that the batch needs */
-    struct store_presence presence; /* belongs to the thread that writes the batch in flight */
+    uint64_t batch_pages, batch_lmdb_bytes; /* journal pages and LMDB bytes that the batch needs */
+    struct store_file_presence
+        file_presence; /* belongs to the thread that writes the batch in flight */
 };
 
-struct store_result {
-    uint64_t seq; /* 0: no batch has completed */
+struct store_batch_result {
+    uint64_t batch_seq; /* 0: no batch has completed */
     uint64_t commit_us;
 };
 
@@ -69,16 +71,16 @@ void store_committer_done(struct store_committer *r);
 
 void store_committer_submit(struct store_committer *r, const struct store_batch *batch);
 /* Collects the threads' results and starts a commit that is due. `out` gets the batch that has
- * completed, if any. Errors are those of store_completed(). */
-int store_committer_take(struct store_committer *r, struct store_result *out);
+ * completed, if any. Errors are those of store_take_completed_batch(). */
+int store_committer_take_result(struct store_committer *r, struct store_batch_result *out);
 
 /* Returns the first log index at which the tails supersede LMDB's entries, or UINT64_MAX if they
  * supersede none. */
 raft_index store_committer_first_in_tail(const struct store_committer *r);
-const struct raft_entry *store_committer_entry(const struct store_committer *r,
-                                               /* NULL if no tail has the entry */
-                                               raft_index index);
+const struct raft_entry *store_committer_tail_entry(const struct store_committer *r,
+                                                    /* NULL if no tail has the entry */
+                                                    raft_index index);
 /* size of the entries in both tails */
-uint64_t store_committer_bytes(const struct store_committer *r);
+uint64_t store_committer_tail_bytes(const struct store_committer *r);
 
 #endif

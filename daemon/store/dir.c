@@ -38,7 +38,7 @@ static const struct {
     {CODA_SUPER_MAGIC, "coda"}, {0x0bd00bd0UL, "lustre"},
 };
 
-const char *store_dir_network_name(unsigned long magic)
+const char *store_dir_network_fs_name(unsigned long magic)
 {
     /* f_type is a signed long and some magic numbers have bit 31: compare 32 bits. */
     for (size_t i = 0; i < sizeof network_file_systems / sizeof network_file_systems[0]; i++) {
@@ -49,7 +49,7 @@ const char *store_dir_network_name(unsigned long magic)
     return NULL;
 }
 
-static int refuse_network(const struct store_dir *dir)
+static int refuse_network_file_system(const struct store_dir *dir)
 {
     struct statfs fs;
 
@@ -57,7 +57,7 @@ static int refuse_network(const struct store_dir *dir)
         return store_fault_report("the file system of the data directory cannot be examined",
                                   dir->path, errno);
     }
-    const char *name = store_dir_network_name((unsigned long)fs.f_type);
+    const char *name = store_dir_network_fs_name((unsigned long)fs.f_type);
     if (name) {
         log_error("store",
                   "the data directory is on a network file system, which LMDB does not support",
@@ -70,7 +70,7 @@ static int refuse_network(const struct store_dir *dir)
 
 /* ---- Contents ---- */
 
-static bool is_own_name(const char *name)
+static bool is_store_file_name(const char *name)
 {
     static const char *const own[] = {".",     "..",         STORE_LOCK_NAME,      "log",
                                       "state", "lost+found", STORE_UNFINISHED_NAME};
@@ -122,7 +122,7 @@ int store_dir_each_name(const struct store_dir *dir, store_name_cb *cb)
 
 static int refuse_foreign_name(const struct store_dir *dir, const char *name)
 {
-    if (is_own_name(name)) {
+    if (is_store_file_name(name)) {
         return 0;
     }
     log_error("store", "the data directory holds other files but no raftd store",
@@ -133,7 +133,7 @@ static int refuse_foreign_name(const struct store_dir *dir, const char *name)
 
 /* Returns an error if the directory has no store but has files of other programs, so that no new
  * store is created among them. */
-static int refuse_foreign(const struct store_dir *dir)
+static int refuse_foreign_files(const struct store_dir *dir)
 {
     bool has_store = store_dir_has_env(dir, "log") || store_dir_has_env(dir, "state");
 
@@ -142,7 +142,7 @@ static int refuse_foreign(const struct store_dir *dir)
 
 /* Returns the size of the environment's data file, or -1 if there is none. A file that cannot be
  * examined counts as present, so that opening it reports the reason. */
-static off_t env_size(const struct store_dir *dir, const char *name)
+static off_t env_data_file_size(const struct store_dir *dir, const char *name)
 {
     char file[ENV_PATH_SIZE];
     struct stat st;
@@ -156,12 +156,12 @@ static off_t env_size(const struct store_dir *dir, const char *name)
 
 bool store_dir_has_env(const struct store_dir *dir, const char *name)
 {
-    return env_size(dir, name) >= 0;
+    return env_data_file_size(dir, name) >= 0;
 }
 
 bool store_dir_has_data(const struct store_dir *dir, const char *name)
 {
-    return env_size(dir, name) > 0;
+    return env_data_file_size(dir, name) > 0;
 }
 
 /* ---- Durable names ---- */
@@ -187,7 +187,7 @@ int store_dir_sync_env(const struct store_dir *dir, const char *name)
                  : 0;
 }
 
-static int open_or_make(struct store_dir *dir)
+static int open_or_create_dir(struct store_dir *dir)
 {
     bool made = false;
 
@@ -226,7 +226,7 @@ static uint64_t pid_in_lock(int fd)
     return pid;
 }
 
-static int report_held(const struct store_dir *dir)
+static int report_dir_in_use(const struct store_dir *dir)
 {
     static const char what[] = "another process uses the data directory";
     static const char advice[] = "stop it first, or give this node a data_dir of its own";
@@ -241,7 +241,7 @@ static int report_held(const struct store_dir *dir)
     return -RD_ECONFIG;
 }
 
-static int lock_file(struct store_dir *dir, int flags)
+static int open_and_flock(struct store_dir *dir, int flags)
 {
     dir->lock_fd = openat(dir->fd, STORE_LOCK_NAME, flags | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (dir->lock_fd < 0) {
@@ -249,16 +249,16 @@ static int lock_file(struct store_dir *dir, int flags)
     }
     if (flock(dir->lock_fd, LOCK_EX | LOCK_NB) != 0) {
         return errno == EWOULDBLOCK
-                   ? report_held(dir)
+                   ? report_dir_in_use(dir)
                    : store_fault_report("the data directory cannot be locked", dir->path, errno);
     }
     return 0;
 }
 
-static int take_lock(struct store_dir *dir)
+static int lock_and_write_pid(struct store_dir *dir)
 {
     char text[24];
-    int code = lock_file(dir, O_RDWR | O_CREAT);
+    int code = open_and_flock(dir, O_RDWR | O_CREAT);
 
     if (code != 0) {
         return code;
@@ -274,14 +274,14 @@ static int take_lock(struct store_dir *dir)
 
 /* Locks the directory if it has a lock file. A copy of a data directory may lack that file, and
  * then no process uses it. */
-static int lock_if_there(struct store_dir *dir)
+static int lock_if_lock_file_exists(struct store_dir *dir)
 {
     struct stat st;
 
     if (fstatat(dir->fd, STORE_LOCK_NAME, &st, 0) != 0 && errno == ENOENT) {
         return 0;
     }
-    return lock_file(dir, O_RDONLY);
+    return open_and_flock(dir, O_RDONLY);
 }
 
 /* Finishes opening a directory: moves `dir` to `out` if `code` is 0, and closes it otherwise.
@@ -301,7 +301,7 @@ int store_dir_open_read_only(const char *path, struct store_dir *out)
     struct store_dir dir = {mem_strdup(path), open(path, DIR_FLAGS), -1};
     int code = dir.fd < 0
                    ? store_fault_report("the data directory cannot be opened", dir.path, errno)
-                   : lock_if_there(&dir);
+                   : lock_if_lock_file_exists(&dir);
 
     if (code == 0) {
         code = refuse_unfinished(&dir);
@@ -309,26 +309,26 @@ int store_dir_open_read_only(const char *path, struct store_dir *out)
     return finish_open(&dir, code, out);
 }
 
-int store_dir_check(const struct store_dir *dir)
+int store_dir_check_usable(const struct store_dir *dir)
 {
-    int code = refuse_network(dir);
+    int code = refuse_network_file_system(dir);
 
-    return code ? code : refuse_foreign(dir);
+    return code ? code : refuse_foreign_files(dir);
 }
 
 int store_dir_open_unfinished(const char *path, struct store_dir *out)
 {
     struct store_dir dir = {mem_strdup(path), -1, -1};
-    int code = store_env_check_library();
+    int code = store_env_check_lmdb_version();
 
     if (code == 0) {
-        code = open_or_make(&dir);
+        code = open_or_create_dir(&dir);
     }
     if (code == 0) {
-        code = store_dir_check(&dir);
+        code = store_dir_check_usable(&dir);
     }
     if (code == 0) {
-        code = take_lock(&dir);
+        code = lock_and_write_pid(&dir);
     }
     return finish_open(&dir, code, out);
 }

@@ -25,7 +25,7 @@ int store_dir_open_unfinished(const char *path, struct store_dir *out);
 int store_dir_open_read_only(const char *path, struct store_dir *out);
 /* Returns an error if the directory is on a network file system, or has foreign files and no
  * store. */
-int store_dir_check(const struct store_dir *dir);
+int store_dir_check_usable(const struct store_dir *dir);
 void store_dir_close(struct store_dir *dir); /* releases the lock */
 
 /* Returns true if the LMDB environment `name` ("log" or "state") has a data file. */
@@ -42,7 +42,7 @@ int store_dir_sync_env(const struct store_dir *dir, const char *name);
 
 /* Returns the name of the network file system with this statfs(2) magic number, or NULL for any
  * other file system. */
-const char *store_dir_network_name(unsigned long magic);
+const char *store_dir_network_fs_name(unsigned long magic);
 
 /* Calls cb for every name in the directory, "." and ".." included, until cb returns a code.
  * Returns that code, or after one log line the reason why the directory cannot be read. */

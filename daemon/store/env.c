@@ -27,7 +27,7 @@ enum {
 
 /* Handles a failed assertion in LMDB: logs it and exits, because continuing could damage the data
  * further. */
-static void env_assert(MDB_env *mdb, const char *message)
+static void exit_on_lmdb_assertion(MDB_env *mdb, const char *message)
 {
     const char *path = NULL;
 
@@ -118,7 +118,7 @@ static int configure_and_open(struct store_env *env, uint64_t map_size, unsigned
     uint64_t page = (uint64_t)sysconf(_SC_PAGESIZE);
     const bool is_shared = !(flags & MDB_NOLOCK) && store_lock_table_is_shared(env->path);
     MDB_stat stat = {0};
-    int rc = mdb_env_set_assert(mdb, env_assert);
+    int rc = mdb_env_set_assert(mdb, exit_on_lmdb_assertion);
 
     if (rc == 0) {
         rc = mdb_env_set_maxdbs(mdb, DATABASES_MAX);
@@ -137,7 +137,7 @@ static int configure_and_open(struct store_env *env, uint64_t map_size, unsigned
     }
     if (rc == 0) {
         rc = mdb_env_stat(mdb, &stat);
-        env->page = stat.ms_psize;
+        env->page_size = stat.ms_psize;
     }
     if (rc == 0 && !(flags & MDB_NOLOCK)) {
         rc = mdb_reader_check(mdb, NULL); /* killed tools may have filled the table of readers */
@@ -146,12 +146,12 @@ static int configure_and_open(struct store_env *env, uint64_t map_size, unsigned
         detach_lock_table(env, is_shared);
     }
     if (rc == 0) {
-        rc = store_env_open_database(mdb, NULL, 0, &env->named);
+        rc = store_env_open_database(mdb, NULL, 0, &env->named_records_dbi);
     }
     return rc;
 }
 
-int store_env_check_library(void)
+int store_env_check_lmdb_version(void)
 {
     int major;
     int minor;
@@ -174,7 +174,7 @@ static int open_env(const char *dir, const char *name, uint64_t map_size, unsign
     struct store_env env = {NULL, 0, mem_alloc(path_size), 0};
 
     (void)snprintf(env.path, path_size, "%s/%s", dir, name);
-    int code = store_env_check_library();
+    int code = store_env_check_lmdb_version();
     code = code || !checks_pages ? code : store_pages_check(env.path);
     if (code != 0) {
         store_env_close(&env);
@@ -223,7 +223,7 @@ void store_env_close(struct store_env *env)
 
 /* Returns `name` as an LMDB key. It is copied to the caller's buffer because LMDB's keys are not
  * const. */
-static MDB_val name_key(const char *name, char copy[NAME_SIZE])
+static MDB_val record_name_to_key(const char *name, char copy[NAME_SIZE])
 {
     size_t size = strlen(name);
 
@@ -235,18 +235,18 @@ static MDB_val name_key(const char *name, char copy[NAME_SIZE])
 int store_env_get(const struct store_env *env, MDB_txn *txn, const char *name, MDB_val *value)
 {
     char copy[NAME_SIZE];
-    MDB_val key = name_key(name, copy);
+    MDB_val key = record_name_to_key(name, copy);
 
-    return mdb_get(txn, env->named, &key, value);
+    return mdb_get(txn, env->named_records_dbi, &key, value);
 }
 
 int store_env_put(const struct store_env *env, MDB_txn *txn, const char *name, const void *data,
                   size_t size)
 {
     char copy[NAME_SIZE];
-    MDB_val key = name_key(name, copy);
+    MDB_val key = record_name_to_key(name, copy);
     MDB_val value = {size, NULL};
-    int rc = mdb_put(txn, env->named, &key, &value, MDB_RESERVE);
+    int rc = mdb_put(txn, env->named_records_dbi, &key, &value, MDB_RESERVE);
 
     if (rc == 0) {
         memcpy(value.mv_data, data, size);
@@ -260,13 +260,14 @@ uint64_t store_env_used_bytes(const struct store_env *env, MDB_dbi dbi)
     uint64_t bytes = 0;
 
     if (mdb_txn_begin(env->mdb, NULL, MDB_RDONLY, &txn) == 0) {
-        bytes = store_env_bytes(txn, env->named) + store_env_bytes(txn, dbi);
+        bytes = store_env_database_bytes(txn, env->named_records_dbi) +
+                store_env_database_bytes(txn, dbi);
         mdb_txn_abort(txn);
     }
     return bytes;
 }
 
-uint64_t store_env_bytes(MDB_txn *txn, MDB_dbi dbi)
+uint64_t store_env_database_bytes(MDB_txn *txn, MDB_dbi dbi)
 {
     MDB_stat stat;
 

@@ -11,15 +11,15 @@
 #include <stdint.h>
 
 struct store_env {
-    MDB_env *mdb;  /* NULL: closed */
-    MDB_dbi named; /* the unnamed database, which has the named records */
-    char *path;    /* for messages; owned */
-    uint32_t page; /* bytes. A file keeps the page size of the system that made it. */
+    MDB_env *mdb;              /* NULL: closed */
+    MDB_dbi named_records_dbi; /* the unnamed database, which has the named records */
+    char *path;                /* for messages; owned */
+    uint32_t page_size;        /* bytes. A file keeps the page size of the system that made it. */
 };
 
 /* Returns 0, or -RD_ECONFIG after logging an error if the loaded LMDB library has another file
  * format. */
-int store_env_check_library(void);
+int store_env_check_lmdb_version(void);
 
 /* Verifies the pages of the environment in dir/name, which must exist, and opens it for writing.
  * Every commit is synced, because raftd sets no flag that weakens durability. */
@@ -57,7 +57,7 @@ int store_env_put(const struct store_env *env, MDB_txn *txn, const char *name, c
                   size_t size);
 
 /* Returns the bytes in the pages of a database, or 0 if LMDB reports an error. */
-uint64_t store_env_bytes(MDB_txn *txn, MDB_dbi dbi);
+uint64_t store_env_database_bytes(MDB_txn *txn, MDB_dbi dbi);
 /* Returns the bytes in the pages of `dbi` and of the named records, as of the last commit. */
 uint64_t store_env_used_bytes(const struct store_env *env, MDB_dbi dbi);
 

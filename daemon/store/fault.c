@@ -24,7 +24,7 @@ void store_fault_set_offline(void)
 
 /* Returns true if this errno means that the file system lacks an operation, such as locks, shared
  * maps, syncing a directory, or links. */
-static bool is_unsupported(int error)
+static bool is_unsupported_errno(int error)
 {
     return error == EINVAL || error == ENOSYS || error == EOPNOTSUPP || error == ENODEV ||
            error == ENOLCK;
@@ -52,11 +52,11 @@ static int code_of_errno(int error, uint64_t free_bytes)
     case ENOMEM: /* mmap: map_size is more than the system allows */
         return -RD_ECONFIG;
     default:
-        return is_unsupported(error) ? -RD_ECONFIG : -RD_EDISK;
+        return is_unsupported_errno(error) ? -RD_ECONFIG : -RD_EDISK;
     }
 }
 
-int store_fault_code(int rc, uint64_t free_bytes)
+int store_fault_code_at_open(int rc, uint64_t free_bytes)
 {
     switch (rc) {
     case MDB_MAP_FULL:
@@ -76,15 +76,15 @@ int store_fault_code(int rc, uint64_t free_bytes)
 
 int store_fault_code_running(int rc, uint64_t free_bytes)
 {
-    int code = store_fault_code(rc, free_bytes);
+    int code = store_fault_code_at_open(rc, free_bytes);
 
     /* The configuration was good enough to open the store, so the disk is the cause. */
     return code == -RD_ECONFIG ? -RD_EDISK : code;
 }
 
-static const char *advice(int rc, int code)
+static const char *advice_for_error(int rc, int code)
 {
-    if (code == -RD_ECONFIG && is_unsupported(rc)) {
+    if (code == -RD_ECONFIG && is_unsupported_errno(rc)) {
         return "this file system does not support the operation; put the data directory on "
                "another one, such as ext4 or XFS";
     }
@@ -113,12 +113,12 @@ static const char *advice(int rc, int code)
     }
 }
 
-static int report(const char *what, const char *path, int rc, int (*code_of)(int, uint64_t))
+static int log_fault(const char *what, const char *path, int rc, int (*code_of)(int, uint64_t))
 {
     const uint64_t free_bytes = store_free_bytes(path);
     const int code = code_of(rc, free_bytes);
     const char *cause = mdb_strerror(rc);
-    const char *remedy = advice(rc, code);
+    const char *remedy = advice_for_error(rc, code);
     char text[128];
 
     /* in a container, the user may have no name on the host */
@@ -141,12 +141,12 @@ static int report(const char *what, const char *path, int rc, int (*code_of)(int
 
 int store_fault_report(const char *what, const char *path, int rc)
 {
-    return report(what, path, rc, store_fault_code);
+    return log_fault(what, path, rc, store_fault_code_at_open);
 }
 
 int store_fault_report_running(const char *what, const char *path, int rc)
 {
-    return report(what, path, rc, store_fault_code_running);
+    return log_fault(what, path, rc, store_fault_code_running);
 }
 
 /* ---- Mapped pages that cannot be read or written ---- */
@@ -154,13 +154,13 @@ int store_fault_report_running(const char *what, const char *path, int rc)
 enum { WORDS_SIZE = 1280 };
 
 static struct { /* prepared, because a signal handler cannot format text */
-    char dir[PATH_MAX];
-    char unreadable[WORDS_SIZE], unwritable[WORDS_SIZE], full[WORDS_SIZE];
+    char data_dir[PATH_MAX];
+    char unreadable_text[WORDS_SIZE], unwritable_text[WORDS_SIZE], disk_full_text[WORDS_SIZE];
 } guard;
 
 /* Returns true if the memory at `address` can be read. It asks a system call, which returns EFAULT
  * where a direct read would raise a signal. */
-static bool is_readable(const void *address)
+static bool is_address_readable(const void *address)
 {
     return access(address, F_OK) == 0 || errno != EFAULT;
 }
@@ -177,13 +177,13 @@ static void on_sigbus(int number, siginfo_t *info, void *context)
 {
     (void)context;
     if (info->si_code == BUS_ADRERR || info->si_code == BUS_OBJERR) {
-        if (!is_readable(info->si_addr)) {
-            exit_with_message(guard.unreadable, RD_EXIT_IO);
+        if (!is_address_readable(info->si_addr)) {
+            exit_with_message(guard.unreadable_text, RD_EXIT_IO);
         }
-        if (store_free_bytes(guard.dir) < FULL_BELOW_BYTES) {
-            exit_with_message(guard.full, RD_EXIT_DISK_FULL);
+        if (store_free_bytes(guard.data_dir) < FULL_BELOW_BYTES) {
+            exit_with_message(guard.disk_full_text, RD_EXIT_DISK_FULL);
         }
-        exit_with_message(guard.unwritable, RD_EXIT_IO);
+        exit_with_message(guard.unwritable_text, RD_EXIT_IO);
     }
     (void)signal(number, SIG_DFL); /* sent by a process, or a bug: let it end this process */
     (void)raise(number);
@@ -193,16 +193,16 @@ void store_fault_catch_sigbus(const char *data_dir)
 {
     struct sigaction action = {.sa_sigaction = on_sigbus, .sa_flags = SA_SIGINFO};
 
-    (void)snprintf(guard.dir, sizeof guard.dir, "%s", data_dir);
-    (void)snprintf(guard.full, sizeof guard.full,
+    (void)snprintf(guard.data_dir, sizeof guard.data_dir, "%s", data_dir);
+    (void)snprintf(guard.disk_full_text, sizeof guard.disk_full_text,
                    "store: a file in %s cannot be written: the file system is full; %s", data_dir,
-                   advice(ENOSPC, -RD_EDISK_FULL));
-    (void)snprintf(guard.unwritable, sizeof guard.unwritable,
+                   advice_for_error(ENOSPC, -RD_EDISK_FULL));
+    (void)snprintf(guard.unwritable_text, sizeof guard.unwritable_text,
                    "store: a file in %s cannot be written: a disk quota is used up or the file "
                    "system has failed; check the quota, the disk and the kernel log",
                    data_dir);
     (void)snprintf(
-        guard.unreadable, sizeof guard.unreadable,
+        guard.unreadable_text, sizeof guard.unreadable_text,
         "store: a page of the files in %s cannot be read: a file was cut short or the disk "
         "has a bad sector; check the disk and the kernel log; raftd ends",
         data_dir);
@@ -212,15 +212,15 @@ void store_fault_catch_sigbus(const char *data_dir)
 
 [[noreturn]] void store_fault_die(const char *what, const char *path, int rc)
 {
-    log_exit(err_exit_daemon(store_fault_report_running(what, path, rc)));
+    log_exit(err_raftd_exit_status(store_fault_report_running(what, path, rc)));
 }
 
-int store_fault_check_commit(const char *what, const char *path, int rc)
+int store_fault_exit_if_fatal(const char *what, const char *path, int rc)
 {
     int code = rc ? store_fault_report_running(what, path, rc) : 0;
 
     if (code && code != -RD_EMAP_FULL) {
-        log_exit(err_exit_daemon(code));
+        log_exit(err_raftd_exit_status(code));
     }
     return code;
 }

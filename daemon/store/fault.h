@@ -15,8 +15,8 @@
  * Causes that an operator can correct (permissions, a read-only or unsuitable file system, no
  * memory for the map) become -RD_ECONFIG. `free_bytes` is the file system's free space: LMDB
  * reports EIO if a full file system cut a write short, so EIO without free space means "full". */
-int store_fault_code(int rc, uint64_t free_bytes);
-/* Like store_fault_code(), for a store that is already open: returns -RD_EDISK instead of
+int store_fault_code_at_open(int rc, uint64_t free_bytes);
+/* Like store_fault_code_at_open(), for a store that is already open: returns -RD_EDISK instead of
  * -RD_ECONFIG. */
 int store_fault_code_running(int rc, uint64_t free_bytes);
 
@@ -36,7 +36,7 @@ void store_fault_set_offline(void);
 /* Handles the result `rc` of a commit. Returns 0, or -RD_EMAP_FULL because a full map is known to
  * have changed nothing. Any other error ends the process: the disk's content is then unknown, and
  * the next sync would report success for pages that the kernel dropped. */
-int store_fault_check_commit(const char *what, const char *path, int rc);
+int store_fault_exit_if_fatal(const char *what, const char *path, int rc);
 
 /* Installs a SIGBUS handler, so that a mapped page that cannot be read (truncated file, bad sector)
  * or written ends the process with one line that names `data_dir` (of the last call). The exit

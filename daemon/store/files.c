@@ -18,8 +18,8 @@
     "this node may have given votes that it does not know any more: it must not take part again "  \
     "with this data; " RD_REBUILD_NODE
 
-static int refuse_data(const struct store_env *env, const char *what, const char *why,
-                       const char *advice)
+static int refuse_damaged_record(const struct store_env *env, const char *what, const char *why,
+                                 const char *advice)
 {
     log_error("store", what, LOG_STR("path", env->path), LOG_STR("reason", why),
               LOG_STR("do", advice));
@@ -63,11 +63,11 @@ static int refuse_format(const struct store_env *env, MDB_txn *txn, uint32_t for
     return -RD_EFORMAT;
 }
 
-static bool is_empty(const struct store_env *env, MDB_txn *txn)
+static bool is_env_empty(const struct store_env *env, MDB_txn *txn)
 {
     MDB_stat stat;
 
-    return mdb_stat(txn, env->named, &stat) == 0 && stat.ms_entries == 0;
+    return mdb_stat(txn, env->named_records_dbi, &stat) == 0 && stat.ms_entries == 0;
 }
 
 /* Reads the identity record of an environment. Sets `found` to false, without an error, if the
@@ -79,12 +79,12 @@ static int read_identity(const struct store_env *env, MDB_txn *txn, bool *found,
     const char *why = "the record is missing";
     int rc = store_env_get(env, txn, STORE_NAME_FMT, &value);
 
-    if (rc == MDB_NOTFOUND && is_empty(env, txn)) {
+    if (rc == MDB_NOTFOUND && is_env_empty(env, txn)) {
         *found = false;
         return 0;
     }
     if (rc == 0) {
-        uint32_t format = store_record_format(value.mv_data, value.mv_size);
+        uint32_t format = store_record_get_format(value.mv_data, value.mv_size);
         if (format != 0 && !store_record_is_known_format(format)) {
             return refuse_format(env, txn, format);
         }
@@ -93,8 +93,8 @@ static int read_identity(const struct store_env *env, MDB_txn *txn, bool *found,
         return store_fault_report("the identity cannot be read", env->path, rc);
     }
     if (why) {
-        return refuse_data(env, "the identity of the data directory cannot be read", why,
-                           ADVICE_MIXED);
+        return refuse_damaged_record(env, "the identity of the data directory cannot be read", why,
+                                     ADVICE_MIXED);
     }
     *found = true;
     return 0;
@@ -109,42 +109,45 @@ static int read_hard_state(const struct store_env *env, MDB_txn *txn, struct sto
     int rc = store_env_get(env, txn, STORE_NAME_HARD, &value);
 
     if (rc == 0) {
-        why = store_record_get_hard(value.mv_data, value.mv_size, out);
+        why = store_record_get_hard_state(value.mv_data, value.mv_size, out);
     } else if (rc != MDB_NOTFOUND) {
         return store_fault_report("term and vote cannot be read", env->path, rc);
     }
-    return why ? refuse_data(env, "term and vote cannot be read", why, ADVICE_AMNESIA) : 0;
+    return why ? refuse_damaged_record(env, "term and vote cannot be read", why, ADVICE_AMNESIA)
+               : 0;
 }
 
-static int read_boot(const struct store_env *env, MDB_txn *txn, uint64_t *out)
+static int read_start_counter(const struct store_env *env, MDB_txn *txn, uint64_t *out)
 {
     MDB_val value;
     const char *why = "the record is missing";
     int rc = store_env_get(env, txn, STORE_NAME_BOOT, &value);
 
     if (rc == 0) {
-        why = store_record_get_boot(value.mv_data, value.mv_size, out);
+        why = store_record_get_start_count(value.mv_data, value.mv_size, out);
     } else if (rc != MDB_NOTFOUND) {
         return store_fault_report("the start counter cannot be read", env->path, rc);
     }
-    return why ? refuse_data(env, "the start counter cannot be read", why, ADVICE_AMNESIA) : 0;
+    return why ? refuse_damaged_record(env, "the start counter cannot be read", why, ADVICE_AMNESIA)
+               : 0;
 }
 
-static int read_bounds(const struct store_files *f, MDB_txn *txn, struct store_contents *c)
+static int read_log_bounds(const struct store_files *f, MDB_txn *txn, struct store_contents *c)
 {
-    int code = store_rlog_base(&f->log, txn, &c->base);
-    int rc = code ? 0 : store_rlog_bounds(txn, f->dbi, &c->first, &c->last);
+    int code = store_rlog_read_base(&f->log, txn, &c->log_base);
+    int rc = code ? 0 : store_rlog_bounds(txn, f->entries_dbi, &c->first_index, &c->last_index);
 
     if (code) {
         return code;
     }
-    c->last = c->last ? c->last : c->base.index;
+    c->last_index = c->last_index ? c->last_index : c->log_base.index;
     return rc ? store_fault_report("the log cannot be read", f->log.path, rc) : 0;
 }
 
 /* ---- The journal ---- */
 
-static int read_position(const struct store_env *env, MDB_txn *txn, struct store_position *out)
+static int read_journal_position(const struct store_env *env, MDB_txn *txn,
+                                 struct store_journal_position *out)
 {
     MDB_val value;
     int rc = store_env_get(env, txn, STORE_NAME_POSITION, &value);
@@ -155,7 +158,8 @@ static int read_position(const struct store_env *env, MDB_txn *txn, struct store
                                                        env->path, rc);
     }
     const char *why = store_record_get_position(value.mv_data, value.mv_size, out);
-    return why ? refuse_data(env, "the position in the journal cannot be read", why, ADVICE_AMNESIA)
+    return why ? refuse_damaged_record(env, "the position in the journal cannot be read", why,
+                                       ADVICE_AMNESIA)
                : 0;
 }
 
@@ -163,37 +167,37 @@ static int read_position(const struct store_env *env, MDB_txn *txn, struct store
  * only LMDB's older term and vote, a node could vote twice in a term. */
 static int read_journal(struct store_files *f, MDB_txn *txn, struct store_contents *c)
 {
-    struct store_replay *r = &f->replay;
-    int code = read_position(&f->log, txn, &r->position);
+    struct store_replay *r = &f->journal_replay;
+    int code = read_journal_position(&f->log, txn, &r->position);
 
-    r->shape = (struct store_log_shape){c->hard, c->base.index, c->last};
+    r->log_shape = (struct store_log_shape){c->hard_state, c->log_base.index, c->last_index};
     code = code ? code : store_journal_read(&f->dir, &c->identity, r);
     if (code || c->identity.format != STORE_FORMAT_JOURNAL) {
         return code;
     }
-    c->hard = r->shape.hard;
-    c->last = r->shape.last;
-    c->first = c->first ? c->first : r->tail.first;
+    c->hard_state = r->log_shape.hard_state;
+    c->last_index = r->log_shape.last_index;
+    c->first_index = c->first_index ? c->first_index : r->tail.first_index;
     c->identity.format = STORE_FORMAT_MIN;
-    f->replayed = c->identity;
-    r->position.number += STORE_RING_GAP;
+    f->replayed_identity = c->identity;
+    r->position.next_batch += STORE_RING_GAP;
     return 0;
 }
 
-struct store_commit store_files_replay(const struct store_files *files)
+struct store_commit store_files_replay_commit(const struct store_files *files)
 {
-    return (struct store_commit){.tail = store_tail_batch(&files->replay.tail),
-                                 .position = files->replay.position,
-                                 .identity = files->replayed};
+    return (struct store_commit){.tail = store_tail_as_batch(&files->journal_replay.tail),
+                                 .journal_position = files->journal_replay.position,
+                                 .identity = files->replayed_identity};
 }
 
 /* ---- log/ ---- */
 
-static int put_boot(const struct store_env *env, MDB_txn *txn, uint64_t incarnation)
+static int put_start_counter(const struct store_env *env, MDB_txn *txn, uint64_t incarnation)
 {
     uint8_t record[STORE_BOOT_SIZE];
 
-    store_record_put_boot(incarnation, record);
+    store_record_put_start_count(incarnation, record);
     return store_env_put(env, txn, STORE_NAME_BOOT, record, sizeof record);
 }
 
@@ -206,20 +210,21 @@ static int put_identity(const struct store_env *env, MDB_txn *txn,
     return store_env_put(env, txn, STORE_NAME_FMT, record, sizeof record);
 }
 
-static int put_fresh(struct store_files *f, MDB_txn *txn, const struct store_contents *c)
+static int put_new_store_records(struct store_files *f, MDB_txn *txn,
+                                 const struct store_contents *c)
 {
     uint8_t record[STORE_HARD_SIZE];
     int rc = put_identity(&f->log, txn, &c->identity);
 
-    store_record_put_hard(&c->hard, record);
+    store_record_put_hard_state(&c->hard_state, record);
     if (rc == 0) {
         rc = store_env_put(&f->log, txn, STORE_NAME_HARD, record, sizeof record);
     }
     if (rc == 0) {
-        rc = put_boot(&f->log, txn, c->incarnation);
+        rc = put_start_counter(&f->log, txn, c->incarnation);
     }
     if (rc == 0) {
-        rc = mdb_dbi_open(txn, STORE_NAME_LOG, MDB_INTEGERKEY | MDB_CREATE, &f->dbi);
+        rc = mdb_dbi_open(txn, STORE_NAME_LOG, MDB_INTEGERKEY | MDB_CREATE, &f->entries_dbi);
     }
     return rc ? store_fault_report("a new store cannot be written", f->log.path, rc) : 0;
 }
@@ -227,58 +232,60 @@ static int put_fresh(struct store_files *f, MDB_txn *txn, const struct store_con
 static struct store_identity new_identity(raft_id id)
 {
     struct store_identity identity = {
-        .format = STORE_FORMAT_MIN, .id = id, .created_ms = mono_wall_ms()};
+        .format = STORE_FORMAT_MIN, .node_id = id, .created_ms = mono_wall_ms()};
 
-    entropy_fill(&identity.store, sizeof identity.store);
+    entropy_fill(&identity.store_id, sizeof identity.store_id);
     return identity;
 }
 
-static int make_fresh(struct store_files *f, MDB_txn *txn, raft_id id, struct store_contents *c)
+static int create_new_store(struct store_files *f, MDB_txn *txn, raft_id id,
+                            struct store_contents *c)
 {
     /* state/ gets its identity after log/. If state/ exists, log/ had an identity before. */
     if (store_dir_has_env(&f->dir, STORE_ENV_STATE)) {
         return refuse_incomplete_store(f, "log/ is empty but state/ is there: the log was lost");
     }
-    *c = (struct store_contents){.fresh = true, .identity = new_identity(id)};
-    return put_fresh(f, txn, c);
+    *c = (struct store_contents){.is_new_store = true, .identity = new_identity(id)};
+    return put_new_store_records(f, txn, c);
 }
 
 /* Reads everything in log/ besides the identity: term and vote, last version, start counter, log
  * bounds and journal. */
 static int read_log_records(struct store_files *f, MDB_txn *txn, struct store_contents *c)
 {
-    int code = read_hard_state(&f->log, txn, &c->hard);
+    int code = read_hard_state(&f->log, txn, &c->hard_state);
 
     if (code == 0) {
-        read_last_version(&f->log, txn, c->used_by);
-        code = read_boot(&f->log, txn, &c->incarnation);
+        read_last_version(&f->log, txn, c->last_raftd_version);
+        code = read_start_counter(&f->log, txn, &c->incarnation);
     }
     if (code == 0) {
-        int rc = mdb_dbi_open(txn, STORE_NAME_LOG, MDB_INTEGERKEY, &f->dbi);
+        int rc = mdb_dbi_open(txn, STORE_NAME_LOG, MDB_INTEGERKEY, &f->entries_dbi);
         code = rc ? store_fault_report("the log cannot be opened", f->log.path, rc)
-                  : read_bounds(f, txn, c);
+                  : read_log_bounds(f, txn, c);
     }
     return code ? code : read_journal(f, txn, c);
 }
 
 static bool has_raft_data(const struct store_contents *c)
 {
-    return c->hard.term != 0 || c->hard.vote != 0 || uuid_is_set(&c->hard.cluster) || c->last != 0;
+    return c->hard_state.term != 0 || c->hard_state.vote != 0 ||
+           uuid_is_set(&c->hard_state.cluster) || c->last_index != 0;
 }
 
-static int refuse_id(const struct store_files *f, const struct store_config *config,
-                     const struct store_contents *c)
+static int refuse_other_node_id(const struct store_files *f, const struct store_config *config,
+                                const struct store_contents *c)
 {
     log_error("store", "the data directory belongs to another node", LOG_STR("path", f->dir.path),
-              LOG_U64("directory_id", c->identity.id), LOG_U64("config_id", config->id),
+              LOG_U64("directory_id", c->identity.node_id), LOG_U64("config_id", config->id),
               LOG_STR("do",
                       "in [node], set id to directory_id, or data_dir to another directory; to "
                       "use this one for a new node, run raftctl reset on it first"));
     return -RD_ECONFIG;
 }
 
-static int read_contents(struct store_files *f, MDB_txn *txn, const struct store_config *config,
-                         struct store_contents *c)
+static int read_or_create_log(struct store_files *f, MDB_txn *txn,
+                              const struct store_config *config, struct store_contents *c)
 {
     bool found = false;
     int code = read_identity(&f->log, txn, &found, &c->identity);
@@ -287,11 +294,11 @@ static int read_contents(struct store_files *f, MDB_txn *txn, const struct store
         return code;
     }
     if (!found) {
-        return make_fresh(f, txn, config->id, c);
+        return create_new_store(f, txn, config->id, c);
     }
     code = read_log_records(f, txn, c);
-    if (code == 0 && c->identity.id != config->id && has_raft_data(c)) {
-        code = refuse_id(f, config, c);
+    if (code == 0 && c->identity.node_id != config->id && has_raft_data(c)) {
+        code = refuse_other_node_id(f, config, c);
     }
     return code;
 }
@@ -320,8 +327,9 @@ static int in_transaction(struct store_files *f, const struct store_env *env,
     return rc ? store_fault_report(what, env->path, rc) : 0;
 }
 
-static int open_part(struct store_files *f, const char *name, struct store_env *env,
-                     const struct store_config *config, struct store_contents *c, fill_cb *fill)
+static int open_and_fill_env(struct store_files *f, const char *name, struct store_env *env,
+                             const struct store_config *config, struct store_contents *c,
+                             fill_cb *fill)
 {
     int code = store_dir_make_env(&f->dir, name);
 
@@ -341,7 +349,7 @@ static int open_log(struct store_files *f, const struct store_config *config,
     if (!store_dir_has_data(&f->dir, STORE_ENV_LOG) && store_journal_exists(&f->dir)) {
         return refuse_incomplete_store(f, "log/ has a journal but no data: the log was lost");
     }
-    return open_part(f, STORE_ENV_LOG, &f->log, config, c, read_contents);
+    return open_and_fill_env(f, STORE_ENV_LOG, &f->log, config, c, read_or_create_log);
 }
 
 /* ---- state/ ---- */
@@ -360,8 +368,8 @@ static int check_same_store(struct store_files *f, const struct store_identity *
 
 /* Checks that state/ belongs to log/. If a crash interrupted the store's creation before state/ got
  * its identity, this writes it. */
-static int match_state(struct store_files *f, MDB_txn *txn, const struct store_config *config,
-                       struct store_contents *c)
+static int check_or_init_state_identity(struct store_files *f, MDB_txn *txn,
+                                        const struct store_config *config, struct store_contents *c)
 {
     struct store_identity identity;
     bool found = false;
@@ -377,7 +385,7 @@ static int match_state(struct store_files *f, MDB_txn *txn, const struct store_c
     if (has_raft_data(c)) {
         return refuse_incomplete_store(f, "log/ has data but state/ is empty: the state was lost");
     }
-    c->fresh = true;
+    c->is_new_store = true;
     int rc = put_identity(&f->state, txn, &c->identity);
     return rc ? store_fault_report("a new store cannot be written", f->state.path, rc) : 0;
 }
@@ -389,13 +397,14 @@ static int open_state(struct store_files *f, const struct store_config *config,
         return refuse_incomplete_store(f,
                                        "log/ has data but state/ is not there: the state was lost");
     }
-    return open_part(f, STORE_ENV_STATE, &f->state, config, c, match_state);
+    return open_and_fill_env(f, STORE_ENV_STATE, &f->state, config, c,
+                             check_or_init_state_identity);
 }
 
 /* ---- Changing the node id ---- */
 
 /* Deletes everything in state/, including its identity. Returns LMDB's code. */
-static int empty_state(struct store_files *f, MDB_txn *txn)
+static int delete_all_state(struct store_files *f, MDB_txn *txn)
 {
     MDB_dbi rows;
     int rc = mdb_dbi_open(txn, STORE_NAME_ROWS, 0, &rows);
@@ -403,46 +412,46 @@ static int empty_state(struct store_files *f, MDB_txn *txn)
     if (rc == 0) {
         rc = mdb_drop(txn, rows, 1); /* first, or the next drop would never free its pages */
     }
-    return rc == 0 || rc == MDB_NOTFOUND ? mdb_drop(txn, f->state.named, 0) : rc;
+    return rc == 0 || rc == MDB_NOTFOUND ? mdb_drop(txn, f->state.named_records_dbi, 0) : rc;
 }
 
-static int forget_state(struct store_files *f, MDB_txn *txn, const struct store_config *config,
-                        struct store_contents *c)
+static int clear_unused_state(struct store_files *f, MDB_txn *txn,
+                              const struct store_config *config, struct store_contents *c)
 {
     MDB_val value;
     int rc = store_env_get(&f->state, txn, STORE_NAME_APPLIED, &value);
 
     if (rc == 0) { /* state/ has rows, so log/ has lost entries */
-        return refuse_id(f, config, c);
+        return refuse_other_node_id(f, config, c);
     }
-    rc = rc == MDB_NOTFOUND ? empty_state(f, txn) : rc;
+    rc = rc == MDB_NOTFOUND ? delete_all_state(f, txn) : rc;
     return rc ? store_fault_report("the identity cannot be changed", f->state.path, rc) : 0;
 }
 
-static int renew_log(struct store_files *f, MDB_txn *txn, const struct store_config *config,
-                     struct store_contents *c)
+static int give_log_new_identity(struct store_files *f, MDB_txn *txn,
+                                 const struct store_config *config, struct store_contents *c)
 {
-    f->replayed = c->identity = new_identity(config->id);
-    f->replay.is_intact = false; /* the journal's checksums include the store id */
+    f->replayed_identity = c->identity = new_identity(config->id);
+    f->journal_replay.is_intact = false; /* the journal's checksums include the store id */
     int rc = put_identity(&f->log, txn, &c->identity);
     return rc ? store_fault_report("the identity cannot be changed", f->log.path, rc) : 0;
 }
 
 /* Gives an empty store the node id of the configuration, which is safe because it has no votes or
  * entries. It also gets a new store id, because other nodes may know the old one under the old node
- * id. If a crash interrupts this, state/ has no identity, and match_state() completes it at the
- * next start. */
+ * id. If a crash interrupts this, state/ has no identity, and check_or_init_state_identity()
+ * completes it at the next start. */
 static int adopt_config_id(struct store_files *f, const struct store_config *config,
                            struct store_contents *c)
 {
-    raft_id before = c->identity.id;
-    int code = in_transaction(f, &f->state, config, c, forget_state);
+    raft_id before = c->identity.node_id;
+    int code = in_transaction(f, &f->state, config, c, clear_unused_state);
 
     if (code == 0) {
-        code = in_transaction(f, &f->log, config, c, renew_log);
+        code = in_transaction(f, &f->log, config, c, give_log_new_identity);
     }
     if (code == 0) {
-        code = in_transaction(f, &f->state, config, c, match_state);
+        code = in_transaction(f, &f->state, config, c, check_or_init_state_identity);
     }
     if (code == 0) {
         log_notice("store", "the store was in no cluster yet: it takes the id of the configuration",
@@ -454,16 +463,16 @@ static int adopt_config_id(struct store_files *f, const struct store_config *con
 
 /* ---- Opening the whole directory ---- */
 
-static int count_start(struct store_files *f, MDB_txn *txn, const struct store_config *config,
-                       struct store_contents *c)
+static int record_start_and_replay(struct store_files *f, MDB_txn *txn,
+                                   const struct store_config *config, struct store_contents *c)
 {
-    const struct store_commit replay = store_files_replay(f);
+    const struct store_commit replay = store_files_replay_commit(f);
     struct buf used = BUF_INIT;
 
     c->incarnation++;
     store_record_put_version(config->version, &used);
-    int rc = store_writer_put(&f->log, txn, f->dbi, &replay);
-    rc = rc ? rc : put_boot(&f->log, txn, c->incarnation);
+    int rc = store_writer_put_commit(&f->log, txn, f->entries_dbi, &replay);
+    rc = rc ? rc : put_start_counter(&f->log, txn, c->incarnation);
     if (rc == 0) {
         rc = store_env_put(&f->log, txn, STORE_NAME_USED, used.data, used.size);
     }
@@ -477,11 +486,11 @@ int store_files_open(const struct store_config *config, struct store_files *out,
     struct store_dir dir;
     int code = store_dir_open(config->data_dir, &dir);
 
-    return code ? code : store_files_open_in(config, &dir, out, contents);
+    return code ? code : store_files_open_in_dir(config, &dir, out, contents);
 }
 
-int store_files_open_in(const struct store_config *config, struct store_dir *dir,
-                        struct store_files *out, struct store_contents *contents)
+int store_files_open_in_dir(const struct store_config *config, struct store_dir *dir,
+                            struct store_files *out, struct store_contents *contents)
 {
     struct store_files files = {.dir = *dir};
     struct store_contents c = {0};
@@ -490,28 +499,29 @@ int store_files_open_in(const struct store_config *config, struct store_dir *dir
     if (code == 0) {
         code = open_state(&files, config, &c);
     }
-    if (code == 0 && c.identity.id != config->id) {
+    if (code == 0 && c.identity.node_id != config->id) {
         code = adopt_config_id(&files, config, &c);
     }
     if (code == 0) {
-        code = in_transaction(&files, &files.log, config, &c, count_start);
+        code = in_transaction(&files, &files.log, config, &c, record_start_and_replay);
     }
     if (code != 0) {
-        raft_point_done(&c.base);
+        raft_point_done(&c.log_base);
         store_files_close(&files);
         return code;
     }
-    if (files.replay.tail.has_changes) {
-        log_info("store", "replayed the journal", LOG_U64("entries", files.replay.tail.count));
+    if (files.journal_replay.tail.has_changes) {
+        log_info("store", "replayed the journal",
+                 LOG_U64("entries", files.journal_replay.tail.count));
     }
-    store_tail_done(&files.replay.tail);
+    store_tail_done(&files.journal_replay.tail);
     *out = files;
     *contents = c;
     return 0;
 }
 
-static int read_log(struct store_files *f, MDB_txn *txn, const struct store_config *config,
-                    struct store_contents *c)
+static int read_existing_log(struct store_files *f, MDB_txn *txn, const struct store_config *config,
+                             struct store_contents *c)
 {
     bool found = false;
     int code = read_identity(&f->log, txn, &found, &c->identity);
@@ -524,8 +534,8 @@ static int read_log(struct store_files *f, MDB_txn *txn, const struct store_conf
     return code ? code : read_log_records(f, txn, c);
 }
 
-static int read_state(struct store_files *f, MDB_txn *txn, const struct store_config *config,
-                      struct store_contents *c)
+static int check_state_identity(struct store_files *f, MDB_txn *txn,
+                                const struct store_config *config, struct store_contents *c)
 {
     struct store_identity identity = {0}; /* a missing one matches no store */
     bool found = false;
@@ -570,7 +580,7 @@ static int open_existing_dir(const char *data_dir, bool to_change, struct store_
 
 /* Returns an error if the data file of log/ or state/ is missing or empty. LMDB would initialize an
  * empty file, or report an unhelpful error. */
-static int refuse_lost(const struct store_files *f)
+static int refuse_missing_data_file(const struct store_files *f)
 {
     if (!store_dir_has_data(&f->dir, STORE_ENV_LOG)) {
         return refuse_incomplete_store(f, "log/ has no data: the log was lost");
@@ -581,30 +591,30 @@ static int refuse_lost(const struct store_files *f)
     return 0;
 }
 
-int store_files_inspect(const char *data_dir, bool to_change, struct store_files *out,
-                        struct store_contents *contents)
+int store_files_open_existing(const char *data_dir, bool to_change, struct store_files *out,
+                              struct store_contents *contents)
 {
     struct store_files files = {.dir = {NULL, -1, -1}};
     struct store_contents c = {0};
     int code = open_existing_dir(data_dir, to_change, &files.dir);
 
     if (code == 0) {
-        code = refuse_lost(&files);
+        code = refuse_missing_data_file(&files);
     }
     if (code == 0) {
         code = open_env(&files, STORE_ENV_LOG, to_change, &files.log);
     }
     if (code == 0) {
-        code = in_transaction(&files, &files.log, NULL, &c, read_log);
+        code = in_transaction(&files, &files.log, NULL, &c, read_existing_log);
     }
     if (code == 0) {
         code = open_env(&files, STORE_ENV_STATE, to_change, &files.state);
     }
     if (code == 0) {
-        code = in_transaction(&files, &files.state, NULL, &c, read_state);
+        code = in_transaction(&files, &files.state, NULL, &c, check_state_identity);
     }
     if (code != 0) {
-        raft_point_done(&c.base);
+        raft_point_done(&c.log_base);
         store_files_close(&files);
         return code;
     }
@@ -613,7 +623,8 @@ int store_files_inspect(const char *data_dir, bool to_change, struct store_files
     return 0;
 }
 
-static int identity_in(const struct store_dir *dir, const char *name, struct store_identity *out)
+static int read_env_identity(const struct store_dir *dir, const char *name,
+                             struct store_identity *out)
 {
     struct store_env env;
     MDB_txn *txn;
@@ -631,27 +642,27 @@ static int identity_in(const struct store_dir *dir, const char *name, struct sto
         code = store_fault_report("the identity cannot be read", env.path, rc);
     }
     if (code == 0 && !found) {
-        code = refuse_data(&env, "the identity of the data directory cannot be read",
-                           "the record is missing", ADVICE_MIXED);
+        code = refuse_damaged_record(&env, "the identity of the data directory cannot be read",
+                                     "the record is missing", ADVICE_MIXED);
     }
     store_env_close(&env);
     return code;
 }
 
-int store_files_identity(const struct store_dir *dir, struct store_identity *out)
+int store_files_read_identity(const struct store_dir *dir, struct store_identity *out)
 {
-    int code = identity_in(dir, STORE_ENV_LOG, out);
+    int code = read_env_identity(dir, STORE_ENV_LOG, out);
     bool may_differ = code != 0 && code != -RD_EFORMAT; /* one of them may be damaged */
 
-    return may_differ ? identity_in(dir, STORE_ENV_STATE, out) : code;
+    return may_differ ? read_env_identity(dir, STORE_ENV_STATE, out) : code;
 }
 
 /* Returns true if the store is still as store_offline_make() has left it, which counts as a
  * start. */
-static bool is_only_prepared(const struct store_contents *c)
+static bool is_prepared_but_never_run(const struct store_contents *c)
 {
-    return c->incarnation == 1 && c->base.index != 0 && c->last == c->base.index &&
-           c->hard.term == c->base.term && c->hard.vote == c->identity.id;
+    return c->incarnation == 1 && c->log_base.index != 0 && c->last_index == c->log_base.index &&
+           c->hard_state.term == c->log_base.term && c->hard_state.vote == c->identity.node_id;
 }
 
 /* Ignores errors and returns what was read before them, because a running raftd may be writing to
@@ -662,16 +673,17 @@ struct store_node_info store_files_read_node_info(const struct store_dir *dir, c
     struct store_contents c = {0};
 
     if (store_env_open_unverified(dir->path, name, &f.log) == 0) {
-        (void)in_transaction(&f, &f.log, NULL, &c, read_log);
+        (void)in_transaction(&f, &f.log, NULL, &c, read_existing_log);
     }
-    return (struct store_node_info){.id = c.identity.id,
-                                    .is_used = has_raft_data(&c),
-                                    .has_run = has_raft_data(&c) && !is_only_prepared(&c)};
+    return (struct store_node_info){.id = c.identity.node_id,
+                                    .has_raft_data = has_raft_data(&c),
+                                    .has_run_as_member =
+                                        has_raft_data(&c) && !is_prepared_but_never_run(&c)};
 }
 
 void store_files_close(struct store_files *files)
 {
-    store_tail_done(&files->replay.tail);
+    store_tail_done(&files->journal_replay.tail);
     store_env_close(&files->state);
     store_env_close(&files->log);
     store_dir_close(&files->dir);

@@ -12,9 +12,9 @@
 
 struct store_journal {
     int fd; /* -1: there is no journal */
-    struct uuid store;
+    struct uuid store_id;
     struct buf path; /* for messages */
-    struct buf pages;
+    struct buf write_buffer;
 };
 
 bool store_journal_exists(const struct store_dir *dir);
@@ -30,9 +30,9 @@ void store_journal_init(struct store_journal *j, const struct store_dir *dir,
  * already have all batches of the old file. If a new journal does not fit, or `has_space` is false,
  * the store runs without one, which is no error. */
 int store_journal_open(struct store_journal *j, const struct store_dir *dir, bool is_intact,
-                       bool has_space, struct store_position *at);
+                       bool has_space, struct store_journal_position *at);
 /* Writes a batch to the journal at position `at`, and syncs it. A failure ends the process. */
-void store_journal_write(struct store_journal *j, const struct store_position *at,
+void store_journal_write(struct store_journal *j, const struct store_journal_position *at,
                          const struct store_batch *batch);
 void store_journal_done(struct store_journal *j);
 

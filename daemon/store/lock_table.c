@@ -20,7 +20,7 @@ struct mapped_range {
 /* Returns true if this line of /proc/self/maps is a writable, shared map of a lock.mdb with this
  * inode, and stores its range in `out`. The device is not compared, because on btrfs and overlayfs
  * it differs from that of stat(). */
-static bool is_table(const char *line, uintmax_t inode, struct mapped_range *out)
+static bool is_lock_table_mapping(const char *line, uintmax_t inode, struct mapped_range *out)
 {
     char found[24], wanted[24];
 
@@ -29,7 +29,7 @@ static bool is_table(const char *line, uintmax_t inode, struct mapped_range *out
            strcmp(found, wanted) == 0 && strstr(line, "/lock.mdb\n");
 }
 
-static int find_table(uintmax_t inode, struct mapped_range *out)
+static int find_lock_table_mapping(uintmax_t inode, struct mapped_range *out)
 {
     FILE *maps = fopen("/proc/self/maps", "re");
     char *line = NULL;
@@ -40,7 +40,7 @@ static int find_table(uintmax_t inode, struct mapped_range *out)
         return -errno;
     }
     while (!is_found && getline(&line, &capacity, maps) >= 0) {
-        is_found = is_table(line, inode, out);
+        is_found = is_lock_table_mapping(line, inode, out);
     }
     mem_free(line);
     (void)fclose(maps);
@@ -85,7 +85,8 @@ int store_lock_table_detach(const char *path, size_t used)
     struct stat file = {0};
 
     buf_printf(&name, "%s/lock.mdb", path);
-    const int code = stat(buf_str(&name), &file) ? -errno : find_table(file.st_ino, &table);
+    const int code =
+        stat(buf_str(&name), &file) ? -errno : find_lock_table_mapping(file.st_ino, &table);
     if (code == 0) {
         replace_with_private_memory(&table, used);
     }

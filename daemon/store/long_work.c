@@ -5,7 +5,7 @@
 static store_progress_cb *progress_cb;
 static void *progress_arg;
 
-void store_set_progress(store_progress_cb *cb, void *arg)
+void store_set_progress_callback(store_progress_cb *cb, void *arg)
 {
     progress_cb = cb;
     progress_arg = arg;
@@ -13,7 +13,8 @@ void store_set_progress(store_progress_cb *cb, void *arg)
 
 int store_long_work_report(const char *what, const char *unit, uint64_t done, uint64_t total)
 {
-    const struct store_progress step = {.what = what, .unit = unit, .done = done, .total = total};
+    const struct store_progress step = {
+        .activity = what, .unit = unit, .done = done, .total = total};
 
     return progress_cb ? progress_cb(progress_arg, &step) : 0;
 }

@@ -1,7 +1,7 @@
 /* long_work.h - reports the progress of long work on a data directory to a callback, which can stop
  * the work.
  *
- * store_set_progress() in store.h sets the callback, one for the process.
+ * store_set_progress_callback() in store.h sets the callback, one for the process.
  *
  * Threads:   the one that opens the store. */
 #ifndef RAFTD_STORE_LONG_WORK_H

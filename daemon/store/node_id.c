@@ -12,7 +12,7 @@
 
 /* If run as root, switches to the user that owns the data, so that the pages are parsed with the
  * privileges of the user who can write them. Returns false if that fails. */
-static bool become_owner(int dir_fd)
+static bool switch_to_data_owner(int dir_fd)
 {
     struct stat st;
 
@@ -32,7 +32,7 @@ static bool become_owner(int dir_fd)
 
     (void)dup2(open("/dev/null", O_WRONLY | O_CLOEXEC), STDERR_FILENO);
     (void)prctl(PR_SET_DUMPABLE, 0);
-    if (fchdir(dir_fd) || !become_owner(dir_fd)) {
+    if (fchdir(dir_fd) || !switch_to_data_owner(dir_fd)) {
         _exit(1);
     }
     const struct store_node_info found =
@@ -40,7 +40,7 @@ static bool become_owner(int dir_fd)
     _exit(write(to, &found, sizeof found) < 0);
 }
 
-static struct store_node_info read_in_child(int dir_fd, const char *name)
+static struct store_node_info read_node_info_in_child(int dir_fd, const char *name)
 {
     struct store_node_info found = {0};
     int ends[2];
@@ -69,7 +69,8 @@ static struct store_node_info read_node_info(const char *data_dir)
     struct store_node_info found = {0};
 
     for (size_t i = 0; dir.fd >= 0 && !found.id && i < sizeof names / sizeof *names; i++) {
-        found = store_dir_has_data(&dir, names[i]) ? read_in_child(dir.fd, names[i]) : found;
+        found =
+            store_dir_has_data(&dir, names[i]) ? read_node_info_in_child(dir.fd, names[i]) : found;
     }
     fd_close(dir.fd);
     return found;
@@ -79,13 +80,13 @@ raft_id store_node_id(const char *data_dir, bool *is_used)
 {
     const struct store_node_info found = read_node_info(data_dir);
 
-    *is_used = found.is_used;
+    *is_used = found.has_raft_data;
     return found.id;
 }
 
-bool store_has_run(const char *data_dir, raft_id id)
+bool store_has_run_as_member(const char *data_dir, raft_id id)
 {
     const struct store_node_info found = read_node_info(data_dir);
 
-    return found.id == id && found.has_run;
+    return found.id == id && found.has_run_as_member;
 }

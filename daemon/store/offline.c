@@ -18,9 +18,10 @@ struct store_offline {
     bool has_rows;
     struct blob *membership; /* the newest */
     raft_term applied_term;  /* of the last applied entry; 0 if that entry is not in the log */
-    uint64_t applied_chain;
-    bool is_new_base; /* the log begins after a newer snapshot, not where its record says */
-    struct store_found found;
+    uint64_t applied_chain_hash;
+    bool
+        log_begins_at_snapshot; /* the log begins after a newer snapshot, not where its record says */
+    struct store_offline_info info;
 };
 
 /* ---- The log ---- */
@@ -28,58 +29,60 @@ struct store_offline {
 static void record_if_applied(struct store_offline *o, raft_index index, raft_term term,
                               uint64_t chain)
 {
-    if (index == o->found.applied.at.index) {
+    if (index == o->info.applied.last_entry.index) {
         o->applied_term = term;
-        o->applied_chain = chain;
+        o->applied_chain_hash = chain;
     }
 }
 
-static void take_membership(struct store_offline *o, raft_index index, struct blob *membership)
+static void record_newest_membership(struct store_offline *o, raft_index index,
+                                     struct blob *membership)
 {
     blob_unref(o->membership);
     o->membership = blob_ref(membership);
-    o->found.membership_index = index;
+    o->info.membership_index = index;
 }
 
-static int add_entry(void *arg, const struct raft_entry *entry)
+static int account_for_entry(void *arg, const struct raft_entry *entry)
 {
     struct store_offline *o = arg;
-    struct store_found *f = &o->found;
+    struct store_offline_info *f = &o->info;
 
     f->last_term = entry->term;
-    f->last_chain = entry->chain;
+    f->last_chain_hash = entry->chain_hash;
     f->entries_bytes += entry->data ? entry->data->size : 0;
-    record_if_applied(o, entry->index, entry->term, entry->chain);
+    record_if_applied(o, entry->index, entry->term, entry->chain_hash);
     if (entry->type == RAFT_ENTRY_MEMBERSHIP) {
-        take_membership(o, entry->index, entry->data);
+        record_newest_membership(o, entry->index, entry->data);
     }
     return 0;
 }
 
 /* Records the last term, chain value and membership of an empty log that begins after `p`. */
-static void begin_after(struct store_offline *o, const struct raft_point *p)
+static void record_log_base(struct store_offline *o, const struct raft_log_point *p)
 {
-    o->found.last_term = p->term;
-    o->found.last_chain = p->chain;
-    record_if_applied(o, p->index, p->term, p->chain);
-    take_membership(o, p->membership_index, p->membership);
+    o->info.last_term = p->term;
+    o->info.last_chain_hash = p->chain_hash;
+    record_if_applied(o, p->index, p->term, p->chain_hash);
+    record_newest_membership(o, p->membership_index, p->membership);
 }
 
-int store_offline_entries(struct store_offline *o, store_entry_cb *cb, void *arg)
+int store_offline_each_entry(struct store_offline *o, store_entry_cb *cb, void *arg)
 {
     const struct store_files *files = &o->files;
-    struct store_reader reader;
+    struct store_log_reader reader;
 
-    if (o->is_new_base) {
+    if (o->log_begins_at_snapshot) {
         return 0;
     }
-    int rc = store_reader_open(&files->log, files->dbi, &reader);
+    int rc = store_reader_open(&files->log, files->entries_dbi, &reader);
     if (rc != 0) {
         return store_fault_report("the log cannot be read", files->log.path, rc);
     }
-    const struct store_verify_basis trust = {.base = &o->found.base,
-                                             .term_max = o->found.term,
-                                             .tail = store_tail_batch(&files->replay.tail)};
+    const struct store_verify_basis trust = {.log_base = &o->info.log_base,
+                                             .term_max = o->info.term,
+                                             .journal_tail =
+                                                 store_tail_as_batch(&files->journal_replay.tail)};
     int code = store_rlog_verify(&reader, &trust, cb, arg);
     store_reader_close(&reader);
     return code;
@@ -87,8 +90,8 @@ int store_offline_entries(struct store_offline *o, store_entry_cb *cb, void *arg
 
 static int verify_log(struct store_offline *o)
 {
-    begin_after(o, &o->found.base);
-    return store_offline_entries(o, add_entry, o);
+    record_log_base(o, &o->info.log_base);
+    return store_offline_each_entry(o, account_for_entry, o);
 }
 
 /* ---- The state ---- */
@@ -106,82 +109,84 @@ static int read_applied(struct store_offline *o)
     if (rc != 0) {
         return store_fault_report("the state cannot be read", o->files.state.path, rc);
     }
-    code = store_rows_read_applied(&o->rows, txn, &o->found.applied);
+    code = store_rows_read_applied(&o->rows, txn, &o->info.applied);
     mdb_txn_abort(txn);
     return code;
 }
 
-static int report_mismatch(const struct store_offline *o, const char *why)
+static int report_state_log_mismatch(const struct store_offline *o, const char *why)
 {
-    const struct store_found *f = &o->found;
+    const struct store_offline_info *f = &o->info;
 
     log_error("store", "the state and the log do not match", LOG_STR("path", o->files.dir.path),
-              LOG_STR("reason", why), LOG_U64("applied_index", f->applied.at.index),
-              LOG_U64("base_index", f->base.index), LOG_U64("last_index", f->last));
+              LOG_STR("reason", why), LOG_U64("applied_index", f->applied.last_entry.index),
+              LOG_U64("base_index", f->log_base.index), LOG_U64("last_index", f->last_index));
     return -RD_ECORRUPT;
 }
 
 /* Returns true if the state is a snapshot beyond the start of the log: its rows became durable, and
  * the process ended before it cut the log. */
-static bool is_snapshot_ahead(const struct store_found *f)
+static bool is_snapshot_ahead(const struct store_offline_info *f)
 {
     const struct store_applied *m = &f->applied;
 
-    return m->installed && m->at.term <= f->term && m->at.index > f->base.index;
+    return m->is_from_snapshot && m->last_entry.term <= f->term &&
+           m->last_entry.index > f->log_base.index;
 }
 
 static int match_applied_to_log(struct store_offline *o)
 {
-    struct store_found *f = &o->found;
-    const struct raft_point *at = &f->applied.at;
+    struct store_offline_info *f = &o->info;
+    const struct raft_log_point *at = &f->applied.last_entry;
 
     if (at->index == 0) {
-        return f->base.index
-                   ? report_mismatch(o, "the log begins later, and the state was never written")
-                   : 0;
+        return f->log_base.index ? report_state_log_mismatch(
+                                       o, "the log begins later, and the state was never written")
+                                 : 0;
     }
     if (o->applied_term == at->term) {
-        return o->applied_chain == at->chain
+        return o->applied_chain_hash == at->chain_hash
                    ? 0
-                   : report_mismatch(o, "the entry there has another chain");
+                   : report_state_log_mismatch(o, "the entry there has another chain");
     }
     if (!is_snapshot_ahead(f)) {
-        return report_mismatch(o, "the log holds no such entry");
+        return report_state_log_mismatch(o, "the log holds no such entry");
     }
-    begin_after(o, at);
-    raft_point_done(&f->base);
-    f->base = *at;
-    (void)blob_ref(f->base.membership);
-    f->first = 0;
-    f->last = at->index;
+    record_log_base(o, at);
+    raft_point_done(&f->log_base);
+    f->log_base = *at;
+    (void)blob_ref(f->log_base.membership);
+    f->first_index = 0;
+    f->last_index = at->index;
     f->entries_bytes = 0;
-    o->is_new_base = true;
+    o->log_begins_at_snapshot = true;
     return 0;
 }
 
 /* ---- Use ---- */
 
-static void fill_found(struct store_offline *o, const struct store_contents *c)
+static void fill_offline_info(struct store_offline *o, const struct store_contents *c)
 {
-    o->found = (struct store_found){.format = o->files.replayed.format &&
-                                                      c->identity.format < STORE_FORMAT_JOURNAL
-                                                  ? STORE_FORMAT_JOURNAL
-                                                  : c->identity.format,
-                                    .journal_entries = o->files.replay.tail.count,
-                                    .id = c->identity.id,
-                                    .store = c->identity.store,
-                                    .cluster = c->hard.cluster,
-                                    .incarnation = c->incarnation,
-                                    .term = c->hard.term,
-                                    .vote = c->hard.vote,
-                                    .loyal_ms = c->hard.loyal_ms,
-                                    .base = c->base,
-                                    .first = c->first,
-                                    .last = c->last};
-    (void)snprintf(o->found.used_by, sizeof o->found.used_by, "%s", c->used_by);
+    o->info = (struct store_offline_info){
+        .format = o->files.replayed_identity.format && c->identity.format < STORE_FORMAT_JOURNAL
+                      ? STORE_FORMAT_JOURNAL
+                      : c->identity.format,
+        .journal_entries = o->files.journal_replay.tail.count,
+        .id = c->identity.node_id,
+        .store_id = c->identity.store_id,
+        .cluster_id = c->hard_state.cluster,
+        .incarnation = c->incarnation,
+        .term = c->hard_state.term,
+        .vote = c->hard_state.vote,
+        .loyal_ms = c->hard_state.loyal_ms,
+        .log_base = c->log_base,
+        .first_index = c->first_index,
+        .last_index = c->last_index};
+    (void)snprintf(o->info.last_raftd_version, sizeof o->info.last_raftd_version, "%s",
+                   c->last_raftd_version);
 }
 
-void store_offline_begin(void)
+void store_offline_set_cli_mode(void)
 {
     store_fault_set_offline();
 }
@@ -192,12 +197,12 @@ int store_offline_open(const char *data_dir, bool to_change, struct store_offlin
     struct store_offline *o = mem_zalloc(sizeof *o);
 
     store_fault_catch_sigbus(data_dir);
-    int code = store_files_inspect(data_dir, to_change, &o->files, &contents);
+    int code = store_files_open_existing(data_dir, to_change, &o->files, &contents);
     if (code != 0) {
         mem_free(o);
         return code;
     }
-    fill_found(o, &contents);
+    fill_offline_info(o, &contents);
     int state_code = read_applied(o);
     code = verify_log(o);
     if (code == 0 && state_code == 0) {
@@ -210,18 +215,18 @@ int store_offline_open(const char *data_dir, bool to_change, struct store_offlin
         store_offline_close(o);
         return code;
     }
-    o->found.state_code = state_code;
-    o->found.membership = o->membership;
+    o->info.state_error = state_code;
+    o->info.membership = o->membership;
     *out = o;
     return 0;
 }
 
-const struct store_found *store_offline_found(const struct store_offline *o)
+const struct store_offline_info *store_offline_get_info(const struct store_offline *o)
 {
-    return &o->found;
+    return &o->info;
 }
 
-int store_offline_rows(struct store_offline *o, store_row_cb *cb, void *arg)
+int store_offline_each_row(struct store_offline *o, store_row_cb *cb, void *arg)
 {
     struct store_applied applied;
 
@@ -229,31 +234,31 @@ int store_offline_rows(struct store_offline *o, store_row_cb *cb, void *arg)
         return 0;
     }
     int code = store_rows_load(&o->rows, cb, arg, &applied);
-    raft_point_done(&applied.at);
+    raft_point_done(&applied.last_entry);
     return code;
 }
 
 static int save_term(struct store_offline *o, raft_term term)
 {
-    const struct store_found *f = &o->found;
-    struct store_commit commit = store_files_replay(&o->files);
+    const struct store_offline_info *f = &o->info;
+    struct store_commit commit = store_files_replay_commit(&o->files);
 
     commit.batch = (struct store_batch){.seq = 1,
-                                        .hard_set = true,
-                                        .cluster = f->cluster,
+                                        .has_hard_state = true,
+                                        .cluster = f->cluster_id,
                                         .term = term,
                                         .vote = f->id,
                                         .loyal_ms = f->loyal_ms,
-                                        .base = o->is_new_base ? &f->base : NULL,
-                                        .reset = o->is_new_base};
-    return store_writer_write_offline(&o->files.log, o->files.dbi, &commit);
+                                        .trim_to = o->log_begins_at_snapshot ? &f->log_base : NULL,
+                                        .clears_log = o->log_begins_at_snapshot};
+    return store_writer_write_offline(&o->files.log, o->files.entries_dbi, &commit);
 }
 
-static int cut_log(struct store_offline *o, const struct raft_point *base)
+static int reset_log_to_base(struct store_offline *o, const struct raft_log_point *base)
 {
-    const struct store_commit commit = {.batch = {.seq = 2, .base = base, .reset = true}};
+    const struct store_commit commit = {.batch = {.seq = 2, .trim_to = base, .clears_log = true}};
 
-    return store_writer_write_offline(&o->files.log, o->files.dbi, &commit);
+    return store_writer_write_offline(&o->files.log, o->files.entries_dbi, &commit);
 }
 
 /* Saves the term, writes the rows and cuts the log, in the same order as a node that receives a
@@ -262,25 +267,25 @@ static int cut_log(struct store_offline *o, const struct raft_point *base)
 int store_offline_replace_log(struct store_offline *o, const struct store_checkpoint *state)
 {
     struct store_checkpoint snapshot = *state;
-    struct raft_point *at = &snapshot.applied.at;
-    const struct raft_entry entry = {.index = o->found.last + 1,
+    struct raft_log_point *at = &snapshot.applied.last_entry;
+    const struct raft_entry entry = {.index = o->info.last_index + 1,
                                      .term = at->term,
                                      .type = RAFT_ENTRY_MEMBERSHIP,
                                      .data = at->membership};
 
-    rd_assert(at->term > o->found.term && o->found.id != 0);
+    rd_assert(at->term > o->info.term && o->info.id != 0);
     at->index = at->membership_index = entry.index;
-    at->chain = raft_chain_after(o->found.last_chain, &entry);
-    snapshot.applied.installed = true;
+    at->chain_hash = raft_next_chain_hash(o->info.last_chain_hash, &entry);
+    snapshot.applied.is_from_snapshot = true;
     int code = save_term(o, at->term);
     code = code ? code : store_rows_write_offline(&o->files.state, &snapshot);
-    return code ? code : cut_log(o, at);
+    return code ? code : reset_log_to_base(o, at);
 }
 
 void store_offline_close(struct store_offline *o)
 {
-    raft_point_done(&o->found.base);
-    raft_point_done(&o->found.applied.at);
+    raft_point_done(&o->info.log_base);
+    raft_point_done(&o->info.applied.last_entry);
     blob_unref(o->membership);
     store_files_close(&o->files);
     mem_free(o);

@@ -15,47 +15,48 @@
 
 struct store_offline;
 
-struct store_found {
+struct store_offline_info {
     uint32_t format; /* of the directory */
     raft_id id;
-    struct uuid store;
-    struct uuid cluster; /* not set: the node is in no cluster */
+    struct uuid store_id;
+    struct uuid cluster_id; /* not set: the node is in no cluster */
     uint64_t incarnation;
-    char used_by[STORE_VERSION_SIZE]; /* the version of raftd that started last; "": unknown */
+    char last_raftd_version
+        [STORE_VERSION_SIZE]; /* the version of raftd that started last; "": unknown */
     raft_term term;
     raft_id vote;
     uint32_t loyal_ms;
-    struct raft_point base; /* the log begins after it */
-    raft_index first;       /* 0: the log is empty */
-    raft_index last;        /* the index of base if the log is empty */
+    struct raft_log_point log_base; /* the log begins after it */
+    raft_index first_index;         /* 0: the log is empty */
+    raft_index last_index;          /* the index of base if the log is empty */
     raft_term last_term;
-    uint64_t last_chain;
+    uint64_t last_chain_hash;
     uint64_t entries_bytes;      /* of payload */
     uint32_t journal_entries;    /* the last ones, which only the journal has */
     raft_index membership_index; /* the newest in the log, committed or not; 0: none */
     const struct blob *membership;
     /* 0, or -RD_ECORRUPT (logged) if the rows cannot be used, because their `applied` record is
      * unreadable or names an entry that this log does not have. */
-    int state_code;
+    int state_error;
     struct store_applied applied;
 };
 
 /* Declares that this process is a raftctl command, so that the advice in log lines is for a
  * command, and missing permission is -RD_EPERMISSION. Call this first. */
-void store_offline_begin(void);
+void store_offline_set_cli_mode(void);
 
 /* Opens and verifies the directory: identities, term and vote, where the log begins, every entry
  * (number, checksum, chain), and that the state's applied position matches the log. If a snapshot
  * is durable in state/ and the log was not cut yet, `found` shows what the next start makes of it.
  * Nothing is changed; with `to_change` the caller may change the data later. */
 int store_offline_open(const char *data_dir, bool to_change, struct store_offline **out);
-const struct store_found *store_offline_found(const struct store_offline *o);
+const struct store_offline_info *store_offline_get_info(const struct store_offline *o);
 /* Calls cb for every row of the state, in key order. A negative code of cb ends it and is
  * returned. */
-int store_offline_rows(struct store_offline *o, store_row_cb *cb, void *arg);
+int store_offline_each_row(struct store_offline *o, store_row_cb *cb, void *arg);
 /* Calls cb for every entry of the log, in order. A negative code from cb stops the iteration and is
  * returned. */
-int store_offline_entries(struct store_offline *o, store_entry_cb *cb, void *arg);
+int store_offline_each_entry(struct store_offline *o, store_entry_cb *cb, void *arg);
 /* Ends the log with a membership in a new term, and replaces the log by a snapshot as of that
  * entry. Of the point of `state`, only the term and the membership are read. The term is saved with
  * a vote for this node. If the call is interrupted, either all has happened, or only the term was
@@ -69,7 +70,7 @@ struct store_initial_data { /* a new store that begins with data */
     struct store_applied applied; /* the log begins after this position, in its term */
     /* Makes the membership, which contains the id of the new store. The caller gets one
      * reference. */
-    struct blob *(*membership)(const void *arg, const struct uuid *store);
+    struct blob *(*make_membership)(const void *arg, const struct uuid *store);
     /* Sets the rows of `part` to the next ones, which stay valid until the next call. False: they
      * are the last. Each part is one transaction, so its size bounds the memory that LMDB needs. */
     bool (*next_rows)(void *arg, struct store_checkpoint *part);
@@ -98,7 +99,7 @@ enum store_dir_content {
 
 /* Says what is in the directory, and changes nothing. A directory that cannot hold a store is an
  * error: it has other files, or is on a network file system. */
-int store_offline_peek(const char *data_dir, enum store_dir_content *out);
+int store_offline_classify_dir(const char *data_dir, enum store_dir_content *out);
 
 /* Deletes the store and leaves an empty directory. If a call was interrupted, the next one
  * completes it. */

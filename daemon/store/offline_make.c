@@ -39,10 +39,10 @@ static int make_store(struct store_dir *dir, raft_id id, struct store_files *fil
     const struct store_config config = {
         .data_dir = dir->path, .id = id, .map_size = MAP_SIZE, .version = RAFTD_VERSION};
     struct store_contents contents;
-    int code = store_files_open_in(&config, dir, files, &contents);
+    int code = store_files_open_in_dir(&config, dir, files, &contents);
 
     if (code == 0) {
-        *store = contents.identity.store;
+        *store = contents.identity.store_id;
     }
     return code;
 }
@@ -57,15 +57,15 @@ static void close_envs(struct store_files *files)
 
 /* ---- Make ---- */
 
-static bool is_expected(const char *name)
+static bool is_allowed_in_empty_dir(const char *name)
 {
     return strcmp(name, ".") == 0 || strcmp(name, "..") == 0 ||
            strcmp(name, STORE_LOCK_NAME) == 0 || strcmp(name, "lost+found") == 0;
 }
 
-static int refuse_name(const struct store_dir *dir, const char *name)
+static int refuse_existing_file(const struct store_dir *dir, const char *name)
 {
-    if (is_expected(name)) {
+    if (is_allowed_in_empty_dir(name)) {
         return 0;
     }
     log_error("store", "the data directory is not empty", LOG_STR("path", dir->path),
@@ -77,26 +77,26 @@ static int refuse_name(const struct store_dir *dir, const char *name)
 /* Writes the initial rows and then the log of a new store. The store is complete once the log is
  * written. Until then, UNFINISHED keeps raftd away from rows that do not match their `applied`
  * record. */
-static int write_all(const struct store_files *files, const struct store_initial_data *b,
-                     const struct uuid *store)
+static int write_initial_data(const struct store_files *files, const struct store_initial_data *b,
+                              const struct uuid *store)
 {
     struct store_checkpoint state = {.format = b->format, .applied = b->applied};
-    struct raft_point *base = &state.applied.at;
+    struct raft_log_point *base = &state.applied.last_entry;
     const struct store_commit commit = {.batch = {.seq = 1,
-                                                  .hard_set = true,
+                                                  .has_hard_state = true,
                                                   .cluster = b->cluster,
                                                   .term = base->term,
                                                   .vote = b->id,
-                                                  .base = base,
-                                                  .reset = true}};
+                                                  .trim_to = base,
+                                                  .clears_log = true}};
     int code = 0;
 
-    base->membership = b->membership(b->arg, store);
+    base->membership = b->make_membership(b->arg, store);
     for (bool more = true; more && code == 0;) {
         more = b->next_rows(b->arg, &state);
         code = store_rows_write_offline(&files->state, &state);
     }
-    code = code ? code : store_writer_write_offline(&files->log, files->dbi, &commit);
+    code = code ? code : store_writer_write_offline(&files->log, files->entries_dbi, &commit);
     blob_unref(base->membership);
     return code;
 }
@@ -110,19 +110,19 @@ static int create_and_fill_store(struct store_dir *dir, const struct store_initi
     if (code == 0) {
         code = make_store(dir, b->id, &files, &store);
         if (code != 0) {
-            *dir = (struct store_dir){NULL, -1, -1}; /* store_files_open_in() has closed it */
+            *dir = (struct store_dir){NULL, -1, -1}; /* store_files_open_in_dir() has closed it */
             return code;
         }
-        code = write_all(&files, b, &store);
+        code = write_initial_data(&files, b, &store);
         close_envs(&files);
         *dir = files.dir;
     }
-    return code ? code : store_unfinished_end(dir);
+    return code ? code : store_unfinished_clear_flag(dir);
 }
 
 /* Removes what a failed store_offline_make() created. Nothing of value can be in the directory,
  * because it was empty before. */
-static void undo_make(const char *data_dir, bool was_there)
+static void remove_half_made_store(const char *data_dir, bool was_there)
 {
     struct store_dir dir;
 
@@ -149,20 +149,20 @@ int store_offline_make(const char *data_dir, const struct store_initial_data *b)
     if (code != 0) {
         return code;
     }
-    if (store_unfinished_node(&dir, RESTORE) == 0) {
-        code = store_dir_each_name(&dir, refuse_name);
+    if (store_unfinished_read_node_id(&dir, RESTORE) == 0) {
+        code = store_dir_each_name(&dir, refuse_existing_file);
     }
     if (code != 0) {
         store_dir_close(&dir);
         return code;
     }
-    code = store_unfinished_begin(&dir, RESTORE, b->id);
+    code = store_unfinished_set_flag(&dir, RESTORE, b->id);
     if (code == 0) {
         code = create_and_fill_store(&dir, b);
     }
     store_dir_close(&dir);
     if (code != 0) {
-        undo_make(data_dir, was_there);
+        remove_half_made_store(data_dir, was_there);
     }
     return code;
 }
@@ -171,7 +171,7 @@ int store_offline_make(const char *data_dir, const struct store_initial_data *b)
 
 /* Returns an error unless `data_dir` has a store or an interrupted reset. Call this before opening
  * the directory, which would create it. */
-static int check_store(const char *data_dir)
+static int check_store_exists(const char *data_dir)
 {
     const struct store_dir dir = {NULL, open(data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC), -1};
 
@@ -180,7 +180,7 @@ static int check_store(const char *data_dir)
     }
     bool is_store = store_dir_has_env(&dir, STORE_ENV_LOG) ||
                     store_dir_has_env(&dir, STORE_ENV_STATE) ||
-                    store_unfinished_node(&dir, RESET) != 0;
+                    store_unfinished_read_node_id(&dir, RESET) != 0;
     (void)close(dir.fd);
     if (!is_store) {
         log_error("store", "there is no raftd store here", LOG_STR("path", data_dir),
@@ -195,16 +195,16 @@ static int begin_reset(const struct store_dir *dir, raft_id *id)
 {
     struct store_identity identity;
 
-    *id = store_unfinished_node(dir, RESET);
+    *id = store_unfinished_read_node_id(dir, RESET);
     if (*id != 0) {
         return 0;
     }
-    int code = store_files_identity(dir, &identity);
+    int code = store_files_read_identity(dir, &identity);
     if (code != 0) {
         return code;
     }
-    *id = identity.id;
-    return store_unfinished_begin(dir, RESET, *id);
+    *id = identity.node_id;
+    return store_unfinished_set_flag(dir, RESET, *id);
 }
 
 int store_offline_reset(const char *data_dir, raft_id *id)
@@ -212,7 +212,7 @@ int store_offline_reset(const char *data_dir, raft_id *id)
     struct store_files files;
     struct store_dir dir;
     struct uuid store;
-    int code = check_store(data_dir);
+    int code = check_store_exists(data_dir);
 
     if (code != 0) {
         return code;
@@ -235,7 +235,7 @@ int store_offline_reset(const char *data_dir, raft_id *id)
         return code;
     }
     close_envs(&files);
-    code = store_unfinished_end(&files.dir);
+    code = store_unfinished_clear_flag(&files.dir);
     store_dir_close(&files.dir);
     return code;
 }
@@ -243,7 +243,7 @@ int store_offline_reset(const char *data_dir, raft_id *id)
 bool store_offline_is_half_reset(const char *data_dir)
 {
     const struct store_dir dir = {NULL, open(data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC), -1};
-    bool half = dir.fd >= 0 && store_unfinished_node(&dir, RESET) != 0;
+    bool half = dir.fd >= 0 && store_unfinished_read_node_id(&dir, RESET) != 0;
 
     fd_close(dir.fd);
     return half;
@@ -265,10 +265,10 @@ static enum store_dir_content classify_dir(const struct store_dir *dir)
     if (is_locked(dir)) {
         return STORE_HOLDS_USED_STORE;
     }
-    if (store_unfinished_node(dir, RESTORE)) {
+    if (store_unfinished_read_node_id(dir, RESTORE)) {
         return STORE_HOLDS_HALF_MADE;
     }
-    if (store_unfinished_node(dir, RESET)) {
+    if (store_unfinished_read_node_id(dir, RESET)) {
         return STORE_HOLDS_HALF_RESET;
     }
     return store_dir_has_env(dir, STORE_ENV_LOG) || store_dir_has_env(dir, STORE_ENV_STATE)
@@ -276,7 +276,7 @@ static enum store_dir_content classify_dir(const struct store_dir *dir)
                : STORE_HOLDS_NOTHING;
 }
 
-int store_offline_peek(const char *data_dir, enum store_dir_content *out)
+int store_offline_classify_dir(const char *data_dir, enum store_dir_content *out)
 {
     struct store_dir dir = {mem_strdup(data_dir),
                             open(data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC), -1};
@@ -285,7 +285,7 @@ int store_offline_peek(const char *data_dir, enum store_dir_content *out)
     *out = STORE_HOLDS_NOTHING;
     if (dir.fd >= 0) {
         *out = classify_dir(&dir);
-        code = store_dir_check(&dir);
+        code = store_dir_check_usable(&dir);
     } else if (errno != ENOENT) {
         code = store_fault_report("the data directory cannot be opened", data_dir, errno);
     }
@@ -305,10 +305,10 @@ int store_offline_discard(const char *data_dir)
         return code;
     }
     const bool is_marked =
-        store_unfinished_node(&dir, RESET) || store_unfinished_node(&dir, RESTORE);
-    code = is_marked ? 0 : store_unfinished_begin(&dir, RESET, 1);
+        store_unfinished_read_node_id(&dir, RESET) || store_unfinished_read_node_id(&dir, RESTORE);
+    code = is_marked ? 0 : store_unfinished_set_flag(&dir, RESET, 1);
     code = code ? code : remove_store(&dir);
-    code = code ? code : store_unfinished_end(&dir);
+    code = code ? code : store_unfinished_clear_flag(&dir);
     if (code == 0) {
         (void)unlinkat(dir.fd, STORE_LOCK_NAME, 0); /* the next owner may be another user */
     }

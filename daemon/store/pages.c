@@ -55,23 +55,23 @@ struct lmdb_database { /* as in its record */
     uint32_t pad;
     uint16_t flags;
     uint16_t depth;
-    uint64_t branch, leaf, overflow, entries;
+    uint64_t branch_pages, leaf_pages, overflow_pages, entries;
     uint64_t root;
 };
 
 struct meta {
-    uint64_t number;
+    uint64_t page_number;
     uint16_t flags;
     uint32_t magic, version;
-    struct lmdb_database free, main;
-    uint64_t last; /* the last page in use */
+    struct lmdb_database free_db, main_db;
+    uint64_t last_page; /* the last page in use */
     uint64_t txn;
 };
 
 struct tree_level { /* a page of a tree while its nodes are checked */
     uint8_t *bytes;
-    uint64_t number;
-    unsigned count; /* of nodes */
+    uint64_t page_number;
+    unsigned node_count; /* of nodes */
     unsigned next;
 };
 
@@ -88,27 +88,27 @@ struct page_walk {
     int fd;
     uint64_t file_size;
     uint32_t page_size;
-    uint64_t last;
-    uint8_t *seen;                             /* one bit for each page up to the last */
-    uint64_t at;                               /* the page being checked */
-    int error;                                 /* errno if a page could not be read */
-    int stop_code;                             /* the code of store_long_work_report() */
-    uint64_t claimed;                          /* count of used and free pages so far */
-    struct lmdb_database found[DATABASES_MAX]; /* databases in the main one */
-    unsigned found_count;
+    uint64_t last_page;
+    uint8_t *seen_bitmap;                          /* one bit for each page up to the last */
+    uint64_t current_page;                         /* the page being checked */
+    int error;                                     /* errno if a page could not be read */
+    int stop_code;                                 /* the code of store_long_work_report() */
+    uint64_t pages_seen;                           /* count of used and free pages so far */
+    struct lmdb_database named_dbs[DATABASES_MAX]; /* databases in the main one */
+    unsigned named_db_count;
     struct store_partial_check *part; /* NULL: the whole file is checked */
     uint64_t bytes_read;              /* of the database being walked */
 
     /* The database being walked: */
     const struct lmdb_database *database;
-    bool is_main, is_free;
-    bool is_partial, is_cut; /* only a part of the database is walked; that part has ended */
+    bool in_main_db, in_free_db;
+    bool is_partial, part_ended; /* only a part of the database is walked; that part has ended */
     struct lmdb_database counted;
     struct tree_level levels[LEVELS_MAX];
-    uint8_t key[KEY_MAX]; /* the last key seen */
+    uint8_t last_key[KEY_MAX]; /* the last key seen */
     size_t key_size;
-    bool key_set;
-    bool key_may_equal; /* the last key was a separator, so the next may be equal */
+    bool has_last_key;
+    bool key_was_separator; /* the last key was a separator, so the next may be equal */
 };
 
 static uint16_t u16_at(const uint8_t *p)
@@ -135,14 +135,14 @@ static uint64_t u64_at(const uint8_t *p)
     return v;
 }
 
-static struct lmdb_database database_at(const uint8_t *p)
+static struct lmdb_database decode_database(const uint8_t *p)
 {
     return (struct lmdb_database){.pad = u32_at(p),
                                   .flags = u16_at(p + 4),
                                   .depth = u16_at(p + 6),
-                                  .branch = u64_at(p + 8),
-                                  .leaf = u64_at(p + 16),
-                                  .overflow = u64_at(p + 24),
+                                  .branch_pages = u64_at(p + 8),
+                                  .leaf_pages = u64_at(p + 16),
+                                  .overflow_pages = u64_at(p + 24),
                                   .entries = u64_at(p + 32),
                                   .root = u64_at(p + 40)};
 }
@@ -196,22 +196,22 @@ static const char *read_at(struct page_walk *w, uint64_t offset, uint8_t *out, s
 
 /* Records `count` pages from `first` as seen. Returns NULL, or a reason if a page is out of range
  * or was seen before. */
-static const char *claim_pages(struct page_walk *w, uint64_t first, uint64_t count)
+static const char *set_pages_seen(struct page_walk *w, uint64_t first, uint64_t count)
 {
-    w->at = first;
-    if (first < 2 || first > w->last || count > w->last - first + 1) {
+    w->current_page = first;
+    if (first < 2 || first > w->last_page || count > w->last_page - first + 1) {
         return "its number is above that of the last page in use";
     }
     for (uint64_t page = first; page < first + count; page++) {
         uint8_t bit = (uint8_t)(1U << (page % 8));
-        w->at = page;
-        if (w->seen[page / 8] & bit) {
+        w->current_page = page;
+        if (w->seen_bitmap[page / 8] & bit) {
             return "it is used twice, or both used and free";
         }
-        w->seen[page / 8] |= bit;
+        w->seen_bitmap[page / 8] |= bit;
     }
-    w->claimed += count;
-    w->at = first;
+    w->pages_seen += count;
+    w->current_page = first;
     return NULL;
 }
 
@@ -239,8 +239,8 @@ static const char *check_layout(const struct page_walk *w, struct tree_level *l,
     if (lower < HEADER_SIZE || lower % 2 != 0 || lower > upper || upper > w->page_size) {
         return "the bounds in its header are impossible";
     }
-    l->count = (unsigned)((lower - HEADER_SIZE) / 2);
-    for (unsigned i = 0; i < l->count; i++) {
+    l->node_count = (unsigned)((lower - HEADER_SIZE) / 2);
+    for (unsigned i = 0; i < l->node_count; i++) {
         size_t at = u16_at(l->bytes + HEADER_SIZE + i * sizeof(uint16_t));
         if (at < upper || at % 2 != 0 || at + NODE_HEADER_SIZE > w->page_size) {
             return "a node begins outside of it";
@@ -254,7 +254,7 @@ static const char *check_layout(const struct page_walk *w, struct tree_level *l,
     return used == w->page_size - upper ? NULL : "there are gaps between its nodes";
 }
 
-static struct lmdb_node node_of(const struct tree_level *l, unsigned i, bool is_branch)
+static struct lmdb_node decode_node(const struct tree_level *l, unsigned i, bool is_branch)
 {
     const uint8_t *p = l->bytes + u16_at(l->bytes + HEADER_SIZE + i * sizeof(uint16_t));
     struct lmdb_node n = {.key = p + NODE_HEADER_SIZE, .key_size = u16_at(p + 6)};
@@ -271,8 +271,8 @@ static struct lmdb_node node_of(const struct tree_level *l, unsigned i, bool is_
 }
 
 /* Compares a key with the key of a node, in the database's order. The result is as for memcmp(). */
-static int compare(const struct page_walk *w, const uint8_t *key, size_t size,
-                   const struct lmdb_node *n)
+static int compare_keys(const struct page_walk *w, const uint8_t *key, size_t size,
+                        const struct lmdb_node *n)
 {
     if (w->database->flags & DATABASE_INTEGER_KEYS && n->key_size == sizeof(uint64_t)) {
         uint64_t a = u64_at(key);
@@ -284,10 +284,10 @@ static int compare(const struct page_walk *w, const uint8_t *key, size_t size,
 }
 
 /* Returns true if an earlier step of a partial check has already covered this node's key. */
-static bool is_passed(const struct page_walk *w, const struct lmdb_node *n)
+static bool is_key_checked(const struct page_walk *w, const struct lmdb_node *n)
 {
     return w->is_partial && w->part->key_size &&
-           compare(w, w->part->key, w->part->key_size, n) >= 0;
+           compare_keys(w, w->part->last_key, w->part->key_size, n) >= 0;
 }
 
 /* Checks a key's size and that keys increase from left to right. A separator is above the keys on
@@ -298,16 +298,16 @@ static const char *check_key(struct page_walk *w, const struct lmdb_node *n, boo
         ((w->database->flags & DATABASE_INTEGER_KEYS) && n->key_size != sizeof(uint64_t))) {
         return "a key has an impossible size";
     }
-    if (w->key_set) {
-        int order = compare(w, w->key, w->key_size, n);
-        if (order > 0 || (order == 0 && !w->key_may_equal)) {
+    if (w->has_last_key) {
+        int order = compare_keys(w, w->last_key, w->key_size, n);
+        if (order > 0 || (order == 0 && !w->key_was_separator)) {
             return "its keys are out of order";
         }
     }
-    memcpy(w->key, n->key, n->key_size);
+    memcpy(w->last_key, n->key, n->key_size);
     w->key_size = n->key_size;
-    w->key_set = true;
-    w->key_may_equal = is_separator;
+    w->has_last_key = true;
+    w->key_was_separator = is_separator;
     return NULL;
 }
 
@@ -320,8 +320,8 @@ static const char *check_overflow_pages(struct page_walk *w, uint64_t first, siz
     uint8_t header[HEADER_SIZE];
     uint64_t needed = (HEADER_SIZE - 1 + value_size) / w->page_size + 1;
 
-    w->at = first;
-    if (first < 2 || first > w->last) {
+    w->current_page = first;
+    if (first < 2 || first > w->last_page) {
         return "its number is above that of the last page in use";
     }
     const char *why = read_at(w, first * w->page_size, header, sizeof header);
@@ -335,15 +335,15 @@ static const char *check_overflow_pages(struct page_walk *w, uint64_t first, siz
     if (count < needed) {
         return "it is too short for its value";
     }
-    w->counted.overflow += count;
-    return claim_pages(w, first, count);
+    w->counted.overflow_pages += count;
+    return set_pages_seen(w, first, count);
 }
 
 /* Checks a record of the free list, which has a count and then page numbers in descending order,
  * and records those pages as seen. Returns NULL, or what is wrong. */
 static const char *check_free_list_record(struct page_walk *w, const uint8_t *value, size_t size)
 {
-    uint64_t at = w->at;
+    uint64_t at = w->current_page;
     bool has_count = size >= sizeof(uint64_t) && size % sizeof(uint64_t) == 0;
     uint64_t count = has_count ? u64_at(value) : 0;
 
@@ -355,12 +355,12 @@ static const char *check_free_list_record(struct page_walk *w, const uint8_t *va
         if (i > 1 && page >= u64_at(value + (i - 1) * sizeof(uint64_t))) {
             return "its list of free pages is out of order";
         }
-        const char *why = claim_pages(w, page, 1);
+        const char *why = set_pages_seen(w, page, 1);
         if (why) {
             return why;
         }
     }
-    w->at = at;
+    w->current_page = at;
     return NULL;
 }
 
@@ -370,22 +370,22 @@ static const char *pass_record_to_callback(struct page_walk *w, const struct lmd
                                            const uint8_t *value)
 {
     struct store_partial_check *part = w->part;
-    const char *why = (w->is_main ? part->named : part->record)(
+    const char *why = (w->in_main_db ? part->check_named : part->check_record)(
         part->arg, cursor_over(n->key, n->key_size), cursor_over(value, n->value_size));
 
     if (!why && w->is_partial) {
-        memcpy(part->key, n->key, n->key_size);
+        memcpy(part->last_key, n->key, n->key_size);
         part->key_size = n->key_size;
-        w->is_cut = w->bytes_read >= part->bytes;
+        w->part_ended = w->bytes_read >= part->bytes_per_step;
     }
     return why;
 }
 
 static const char *check_value(struct page_walk *w, const struct lmdb_node *n, const uint8_t *value)
 {
-    return w->is_free ? check_free_list_record(w, value, n->value_size)
-           : w->part  ? pass_record_to_callback(w, n, value)
-                      : NULL;
+    return w->in_free_db ? check_free_list_record(w, value, n->value_size)
+           : w->part     ? pass_record_to_callback(w, n, value)
+                         : NULL;
 }
 
 static const char *check_big_value(struct page_walk *w, const struct lmdb_node *n, uint64_t first)
@@ -408,31 +408,31 @@ static const char *check_big_value(struct page_walk *w, const struct lmdb_node *
 
 static const char *add_database(struct page_walk *w, const struct lmdb_node *n)
 {
-    if (!w->is_main || n->value_size != DATABASE_SIZE) {
+    if (!w->in_main_db || n->value_size != DATABASE_SIZE) {
         return "there is a database in the wrong place";
     }
-    if (w->found_count == DATABASES_MAX) {
+    if (w->named_db_count == DATABASES_MAX) {
         return "there are more databases than raftd uses";
     }
     const bool is_staged = n->key_size == strlen(STORE_NAME_STAGED) &&
                            memcmp(n->key, STORE_NAME_STAGED, n->key_size) == 0;
 
     if (!w->part || !is_staged) { /* a part follows one database, and staged rows have no digest */
-        w->found[w->found_count++] = database_at(n->value);
+        w->named_dbs[w->named_db_count++] = decode_database(n->value);
     }
     return check_value(w, n, n->value);
 }
 
 static const char *check_leaf_node(struct page_walk *w, const struct lmdb_node *n)
 {
-    uint64_t at = w->at;
+    uint64_t at = w->current_page;
     const char *why = check_key(w, n, false);
 
     w->counted.entries++;
-    if (why || is_passed(w, n)) {
+    if (why || is_key_checked(w, n)) {
         return why;
     }
-    if (w->is_free && u64_at(n->key) == 0) { /* LMDB would give these pages out twice */
+    if (w->in_free_db && u64_at(n->key) == 0) { /* LMDB would give these pages out twice */
         return "its list of free pages belongs to no transaction";
     }
     switch (n->flags) {
@@ -443,11 +443,11 @@ static const char *check_leaf_node(struct page_walk *w, const struct lmdb_node *
     case NODE_BIG: {
         uint64_t first = u64_at(n->value);
         why = check_overflow_pages(w, first, n->value_size);
-        if (!why && (w->is_free || w->part)) {
+        if (!why && (w->in_free_db || w->part)) {
             why = check_big_value(w, n, first);
         }
         if (!why) {
-            w->at = at;
+            w->current_page = at;
         }
         return why;
     }
@@ -460,8 +460,8 @@ static const char *check_leaf_node(struct page_walk *w, const struct lmdb_node *
 
 static const char *report_progress(struct page_walk *w)
 {
-    w->stop_code =
-        store_long_work_report("verifying the pages of the data", "pages", w->claimed, w->last - 1);
+    w->stop_code = store_long_work_report("verifying the pages of the data", "pages", w->pages_seen,
+                                          w->last_page - 1);
     return w->stop_code ? "the check was stopped" : NULL;
 }
 
@@ -469,7 +469,7 @@ static const char *enter_page(struct page_walk *w, unsigned depth, uint64_t numb
 {
     struct tree_level *l = &w->levels[depth];
     bool is_branch = depth + 1U < w->database->depth;
-    const char *why = claim_pages(w, number, 1);
+    const char *why = set_pages_seen(w, number, 1);
 
     if (!why && !w->part) {
         why = report_progress(w);
@@ -484,26 +484,26 @@ static const char *enter_page(struct page_walk *w, unsigned depth, uint64_t numb
         u16_at(l->bytes + 10) != (is_branch ? FLAG_BRANCH : FLAG_LEAF)) {
         return "its header belongs to another page";
     }
-    l->number = number;
+    l->page_number = number;
     l->next = 0;
     why = check_layout(w, l, is_branch);
-    if (!why && l->count < (is_branch && !w->is_free ? 2U : 1U)) {
+    if (!why && l->node_count < (is_branch && !w->in_free_db ? 2U : 1U)) {
         why = "it has too few nodes";
     }
-    w->counted.branch += is_branch;
-    w->counted.leaf += !is_branch;
+    w->counted.branch_pages += is_branch;
+    w->counted.leaf_pages += !is_branch;
     return why;
 }
 
 /* Returns true if an earlier step of a partial check has covered the whole subtree below the
  * current node of this branch page. */
-static bool is_child_passed(const struct page_walk *w, const struct tree_level *l)
+static bool is_subtree_checked(const struct page_walk *w, const struct tree_level *l)
 {
-    if (l->next + 1 == l->count) {
+    if (l->next + 1 == l->node_count) {
         return false;
     }
-    const struct lmdb_node next = node_of(l, l->next + 1, true);
-    return is_passed(w, &next);
+    const struct lmdb_node next = decode_node(l, l->next + 1, true);
+    return is_key_checked(w, &next);
 }
 
 static const char *walk_pages(struct page_walk *w)
@@ -511,23 +511,23 @@ static const char *walk_pages(struct page_walk *w)
     unsigned depth = 0;
     const char *why = enter_page(w, 0, w->database->root);
 
-    while (!why && !w->is_cut) {
+    while (!why && !w->part_ended) {
         struct tree_level *l = &w->levels[depth];
         bool is_branch = depth + 1U < w->database->depth;
-        w->at = l->number;
-        if (l->next == l->count) {
+        w->current_page = l->page_number;
+        if (l->next == l->node_count) {
             if (depth == 0) {
                 break;
             }
             depth--;
             continue;
         }
-        struct lmdb_node n = node_of(l, l->next, is_branch);
+        struct lmdb_node n = decode_node(l, l->next, is_branch);
         if (!is_branch) {
             why = check_leaf_node(w, &n);
         } else {
             why = l->next == 0 ? NULL : check_key(w, &n, true); /* the first has no key */
-            if (!why && !is_child_passed(w, l)) {
+            if (!why && !is_subtree_checked(w, l)) {
                 why = enter_page(w, ++depth, n.child);
             }
         }
@@ -541,8 +541,9 @@ static const char *check_counts(const struct page_walk *w)
     const struct lmdb_database *said = w->database;
     const struct lmdb_database *counted = &w->counted;
 
-    return said->branch == counted->branch && said->leaf == counted->leaf &&
-                   said->overflow == counted->overflow && said->entries == counted->entries
+    return said->branch_pages == counted->branch_pages && said->leaf_pages == counted->leaf_pages &&
+                   said->overflow_pages == counted->overflow_pages &&
+                   said->entries == counted->entries
                ? NULL
                : "the pages or entries of a database do not match the counts in its record";
 }
@@ -553,14 +554,14 @@ static const char *walk_database(struct page_walk *w, const struct lmdb_database
     const char *why = NULL;
 
     w->database = database;
-    w->is_main = is_main;
-    w->is_free = is_free;
+    w->in_main_db = is_main;
+    w->in_free_db = is_free;
     w->is_partial = w->part && !is_main && !is_free;
-    w->is_cut = false;
+    w->part_ended = false;
     w->bytes_read = 0;
     const bool is_from_first = !w->is_partial || !w->part->key_size;
     w->counted = (struct lmdb_database){0};
-    w->key_set = false;
+    w->has_last_key = false;
     if (database->root == NO_PAGE ? database->depth != 0
                                   : database->depth < 1 || database->depth > LEVELS_MAX) {
         return "the depth of a database is impossible";
@@ -578,19 +579,19 @@ static const char *walk_database(struct page_walk *w, const struct lmdb_database
         why = walk_pages(w);
     }
     if (w->is_partial) {
-        w->part->is_last = !w->is_cut;
+        w->part->is_last_part = !w->part_ended;
     }
-    return why || w->is_cut || !is_from_first ? why : check_counts(w);
+    return why || w->part_ended || !is_from_first ? why : check_counts(w);
 }
 
 static const char *walk_all(struct page_walk *w, const struct meta *m)
 {
-    const char *why = walk_database(w, &m->main, true, false);
+    const char *why = walk_database(w, &m->main_db, true, false);
 
-    for (unsigned i = 0; !why && i < w->found_count; i++) {
-        why = walk_database(w, &w->found[i], false, false);
+    for (unsigned i = 0; !why && i < w->named_db_count; i++) {
+        why = walk_database(w, &w->named_dbs[i], false, false);
     }
-    return why ? why : walk_database(w, &m->free, false, true);
+    return why ? why : walk_database(w, &m->free_db, false, true);
 }
 
 /* Returns the last key of the free list, or 0 if there is none or it is unreadable. That key is a
@@ -606,12 +607,12 @@ static uint64_t last_free_list_txn(struct page_walk *w, const struct lmdb_databa
     }
     for (unsigned depth = 0; depth < database->depth && depth < LEVELS_MAX; depth++) {
         bool is_branch = depth + 1U < database->depth;
-        if (number > w->last || read_at(w, number * w->page_size, l->bytes, w->page_size) ||
+        if (number > w->last_page || read_at(w, number * w->page_size, l->bytes, w->page_size) ||
             u16_at(l->bytes + 10) != (is_branch ? FLAG_BRANCH : FLAG_LEAF) ||
-            check_layout(w, l, is_branch) || l->count == 0) {
+            check_layout(w, l, is_branch) || l->node_count == 0) {
             return 0;
         }
-        struct lmdb_node n = node_of(l, l->count - 1, is_branch);
+        struct lmdb_node n = decode_node(l, l->node_count - 1, is_branch);
         if (!is_branch) {
             return n.key_size == sizeof(uint64_t) ? u64_at(n.key) : 0;
         }
@@ -626,29 +627,29 @@ static const char *read_meta(struct page_walk *w, uint64_t number, struct meta *
 {
     uint8_t bytes[META_SIZE];
 
-    w->at = number;
+    w->current_page = number;
     const char *why = read_at(w, number * w->page_size, bytes, sizeof bytes);
     if (why) {
         return why;
     }
-    *out = (struct meta){.number = u64_at(bytes),
+    *out = (struct meta){.page_number = u64_at(bytes),
                          .flags = u16_at(bytes + 10),
                          .magic = u32_at(bytes + META_AT_MAGIC),
                          .version = u32_at(bytes + META_AT_VERSION),
-                         .free = database_at(bytes + META_AT_FREE),
-                         .main = database_at(bytes + META_AT_MAIN),
-                         .last = u64_at(bytes + META_AT_LAST),
+                         .free_db = decode_database(bytes + META_AT_FREE),
+                         .main_db = decode_database(bytes + META_AT_MAIN),
+                         .last_page = u64_at(bytes + META_AT_LAST),
                          .txn = u64_at(bytes + META_AT_TXN)};
-    if (out->number != number || out->flags != FLAG_META || out->magic != META_MAGIC ||
+    if (out->page_number != number || out->flags != FLAG_META || out->magic != META_MAGIC ||
         out->version != META_VERSION) {
         return "it is not a meta page of LMDB";
     }
-    uint32_t size = out->free.pad;
+    uint32_t size = out->free_db.pad;
     if (size < PAGE_SIZE_MIN || size > PAGE_SIZE_MAX || (size & (size - 1)) != 0 ||
         (number == 1 && size != w->page_size)) {
         return "the page size in it is impossible";
     }
-    if (!(out->free.flags & DATABASE_INTEGER_KEYS)) {
+    if (!(out->free_db.flags & DATABASE_INTEGER_KEYS)) {
         return "a database has flags that raftd does not use";
     }
     w->page_size = size;
@@ -661,7 +662,7 @@ static const char *read_meta(struct page_walk *w, uint64_t number, struct meta *
 static bool are_consecutive(const struct meta *newer, const struct meta *older)
 {
     return (newer->txn == 0 && older->txn == 0) ||
-           (newer->txn - older->txn == 1 && newer->txn % 2 == newer->number);
+           (newer->txn - older->txn == 1 && newer->txn % 2 == newer->page_number);
 }
 
 /* Returns true if the free list of a meta page matches the page's transaction number. The older
@@ -669,12 +670,12 @@ static bool are_consecutive(const struct meta *newer, const struct meta *older)
  * a commit. */
 static bool matches_txn_number(struct page_walk *w, const struct meta *m, bool is_older)
 {
-    uint64_t freed = last_free_list_txn(w, &m->free);
+    uint64_t freed = last_free_list_txn(w, &m->free_db);
 
     return freed == 0 || freed == m->txn || (is_older && freed == m->txn + 2);
 }
 
-static const char *pick_meta(struct page_walk *w, struct meta *out)
+static const char *pick_newest_meta(struct page_walk *w, struct meta *out)
 {
     struct meta metas[2];
     const char *why = read_meta(w, 0, &metas[0]);
@@ -687,9 +688,9 @@ static const char *pick_meta(struct page_walk *w, struct meta *out)
     }
     unsigned newer = metas[1].txn > metas[0].txn;
     *out = metas[newer];
-    w->at = newer;
-    w->last = out->last;
-    if (out->last < 1 || out->last > w->file_size / w->page_size + PAGES_AHEAD) {
+    w->current_page = newer;
+    w->last_page = out->last_page;
+    if (out->last_page < 1 || out->last_page > w->file_size / w->page_size + PAGES_AHEAD) {
         return "its last page is far after the end of the file";
     }
     if (!are_consecutive(out, &metas[!newer]) || !matches_txn_number(w, out, false) ||
@@ -716,17 +717,17 @@ static const char *check_all_pages(struct page_walk *w, uint64_t file_size)
     struct meta m;
 
     w->file_size = file_size;
-    const char *why = pick_meta(w, &m);
-    if (!why && w->part && m.txn < w->part->commit) {
+    const char *why = pick_newest_meta(w, &m);
+    if (!why && w->part && m.txn < w->part->txn_id) {
         why = "the disk lacks the last commit";
     }
     if (!why && !w->part) {
-        w->stop_code = store_preload(w->fd, (m.last + 1) * w->page_size);
+        w->stop_code = store_preload(w->fd, (m.last_page + 1) * w->page_size);
     }
     if (!why && !w->stop_code) {
-        w->seen = mem_zalloc(m.last / 8 + 1);
+        w->seen_bitmap = mem_zalloc(m.last_page / 8 + 1);
         why = walk_all(w, &m);
-        mem_free(w->seen);
+        mem_free(w->seen_bitmap);
     }
     for (unsigned i = 0; i < LEVELS_MAX; i++) {
         mem_free(w->levels[i].bytes);
@@ -743,8 +744,8 @@ const char *store_pages_check_part(int fd, struct store_partial_check *part)
 
     w.error = fstat(fd, &st) == 0 ? 0 : errno;
     const char *why = w.error ? "it cannot be read" : check_all_pages(&w, (uint64_t)st.st_size);
-    part->page = w.at;
-    part->error = w.error;
+    part->damaged_page = w.current_page;
+    part->read_errno = w.error;
     return why;
 }
 
@@ -761,7 +762,7 @@ static int check_file(int fd, const char *file)
     struct page_walk *w = mem_zalloc(sizeof *w);
     w->fd = fd;
     const char *why = check_all_pages(w, (uint64_t)st.st_size);
-    uint64_t page = w->at;
+    uint64_t page = w->current_page;
     int error = w->error;
     int ended = w->stop_code;
     mem_free(w);

@@ -42,17 +42,17 @@ static inline uint8_t *store_direct_align(uint8_t *memory)
 typedef const char *store_record_check(void *arg, struct cursor key, struct cursor value);
 
 struct store_partial_check { /* one step in the check of a file that is checked piece by piece */
-    uint64_t bytes;          /* how much of its database to read at once */
-    uint64_t commit; /* the id of a read transaction, which has to stay open during the check */
+    uint64_t bytes_per_step; /* how much of its database to read at once */
+    uint64_t txn_id; /* the id of a read transaction, which has to stay open during the check */
     /* called for each named record, and for each record of the part */
-    store_record_check *named, *record;
+    store_record_check *check_named, *check_record;
     void *arg;
-    uint8_t key[STORE_KEY_MAX]; /* the last record that has passed. The part begins after it */
-    size_t key_size;            /* 0: none yet */
+    uint8_t last_key[STORE_KEY_MAX]; /* the last record that has passed. The part begins after it */
+    size_t key_size;                 /* 0: none yet */
     /* Results: */
-    bool is_last;
-    uint64_t page; /* of the damage */
-    int error;     /* the errno of a read that has failed */
+    bool is_last_part;
+    uint64_t damaged_page; /* of the damage */
+    int read_errno;        /* the errno of a read that has failed */
 };
 
 /* Checks the meta pages, the named records, the list of free pages, and the next part of the

@@ -18,17 +18,17 @@ bool store_is_same_file(const struct stat *a, const struct stat *b)
 
 /* Detects a truncation or a `cp` over the open file, which both keep the inode, and records it in
  * `f->harm`. */
-static void check_content(struct store_open_file *f, const struct stat *open)
+static void detect_truncate_or_overwrite(struct store_open_file *f, const struct stat *open)
 {
     const uint64_t commit = f->is_lmdb ? store_pages_last_commit(f->fd) : 0;
 
-    if ((uint64_t)open->st_size < f->size) {
-        f->damage = "was cut short or overwritten";
-    } else if (commit && commit < f->commit) {
-        f->damage = "was overwritten with an older copy";
+    if ((uint64_t)open->st_size < f->last_size) {
+        f->damage_text = "was cut short or overwritten";
+    } else if (commit && commit < f->last_txn_id) {
+        f->damage_text = "was overwritten with an older copy";
     }
-    f->size = (uint64_t)open->st_size;
-    f->commit = commit ? commit : f->commit;
+    f->last_size = (uint64_t)open->st_size;
+    f->last_txn_id = commit ? commit : f->last_txn_id;
 }
 
 /* Returns a hash of the path that the kernel has for an open file, or 0. The path changes if the
@@ -53,8 +53,8 @@ static bool has_moved(const struct store_open_file *f)
  * resolves the configured path anew, as a start would: through links, and into later mounts. If
  * that fails, for example in a copy that belongs to root, the kernel's path still reveals a
  * loss. */
-static void check_name(const char *directory, struct store_open_file *f, const struct stat *open,
-                       struct store_finding *out)
+static void check_path_leads_to_file(const char *directory, struct store_open_file *f,
+                                     const struct stat *open, struct store_finding *out)
 {
     char path[PATH_MAX];
     struct stat named;
@@ -67,11 +67,11 @@ static void check_name(const char *directory, struct store_open_file *f, const s
     } else if (error) {
         store_finding_add_error(out, directory, f->name, error);
     } else if (store_is_same_file(open, &named)) {
-        f->is_comparable = true;
+        f->has_stable_inode = true;
         f->device = named.st_dev;
         f->inode = named.st_ino;
         f->path_hash = path_hash_of(f->fd);
-    } else if (f->is_comparable) {
+    } else if (f->has_stable_inode) {
         store_finding_add(out, STORE_LOST, directory, f->name, "was replaced by another file");
     } else {
         store_finding_add(out, STORE_UNCHECKED, directory, f->name,
@@ -89,19 +89,19 @@ static void check_file(const char *directory, struct store_open_file *f, bool wi
         return;
     }
     if (with_content) {
-        check_content(f, &open);
+        detect_truncate_or_overwrite(f, &open);
     }
-    if (f->damage) {
-        store_finding_add(out, STORE_LOST, directory, f->name, "%s", f->damage);
+    if (f->damage_text) {
+        store_finding_add(out, STORE_LOST, directory, f->name, "%s", f->damage_text);
     } else {
-        check_name(directory, f, &open, out);
+        check_path_leads_to_file(directory, f, &open, out);
     }
 }
 
 /* Returns true if the name leads to the same inode as last time. It asks only for the inode,
  * because after a query of its times, Linux 6.13 and later update them at the next write to the
  * file. */
-static bool has_known_inode(const char *directory, const struct store_open_file *f)
+static bool has_unchanged_inode(const char *directory, const struct store_open_file *f)
 {
     char path[PATH_MAX];
     struct statx named;
@@ -111,17 +111,17 @@ static bool has_known_inode(const char *directory, const struct store_open_file 
            makedev(named.stx_dev_major, named.stx_dev_minor) == f->device;
 }
 
-void store_presence_check_names(struct store_presence *p)
+void store_presence_check_names(struct store_file_presence *p)
 {
-    p->names = (struct store_finding){0};
+    p->name_check_result = (struct store_finding){0};
     for (size_t i = 0; i < sizeof p->files / sizeof *p->files; i++) {
-        if (p->files[i].fd >= 0 && !has_known_inode(p->directory, &p->files[i])) {
-            check_file(p->directory, &p->files[i], false, &p->names);
+        if (p->files[i].fd >= 0 && !has_unchanged_inode(p->directory, &p->files[i])) {
+            check_file(p->directory, &p->files[i], false, &p->name_check_result);
         }
     }
 }
 
-struct store_finding store_presence_check(struct store_presence *p)
+struct store_finding store_presence_check(struct store_file_presence *p)
 {
     struct store_finding found = {0};
 
@@ -133,9 +133,10 @@ struct store_finding store_presence_check(struct store_presence *p)
     return found;
 }
 
-void store_presence_init(struct store_presence *p, const struct store_files *files, int journal_fd)
+void store_presence_init(struct store_file_presence *p, const struct store_files *files,
+                         int journal_fd)
 {
-    *p = (struct store_presence){
+    *p = (struct store_file_presence){
         .directory = files->dir.path,
         .files = {{.name = STORE_LOG_FILE, .fd = store_env_fd(&files->log), .is_lmdb = true},
                   {.name = STORE_JOURNAL_NAME, .fd = journal_fd},

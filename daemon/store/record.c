@@ -37,14 +37,14 @@ static uint8_t *put_uuid(uint8_t *p, const struct uuid *u)
 
 /* Returns the checksum of a named record. It covers the name, so that one record cannot pass for
  * another. */
-static uint32_t sum_named(const char *name, const uint8_t *record, size_t size)
+static uint32_t named_record_checksum(const char *name, const uint8_t *record, size_t size)
 {
     return crc32c(crc32c(0, name, strlen(name)), record + 4, size - 4);
 }
 
 static void put_checksum(const char *name, uint8_t *record, size_t size)
 {
-    (void)put_u32(record, sum_named(name, record, size));
+    (void)put_u32(record, named_record_checksum(name, record, size));
 }
 
 /* Verifies the checksum of a named record, and leaves the cursor `c` after it. Returns NULL, or
@@ -56,7 +56,7 @@ static const char *verify_checksum(const char *name, const void *data, size_t si
         return "record too short";
     }
     *c = cursor_over(data, size);
-    if (cursor_u32(c) != sum_named(name, data, size)) {
+    if (cursor_u32(c) != named_record_checksum(name, data, size)) {
         return "checksum differs";
     }
     return NULL;
@@ -87,9 +87,9 @@ void store_record_put_identity(const struct store_identity *identity,
 {
     uint8_t *p = put_u32(out + 4, identity->format);
 
-    p = put_u32(p, identity->id);
+    p = put_u32(p, identity->node_id);
     p = put_u64(p, identity->created_ms);
-    (void)put_uuid(p, &identity->store);
+    (void)put_uuid(p, &identity->store_id);
     put_checksum(STORE_NAME_FMT, out, STORE_IDENTITY_SIZE);
 }
 
@@ -114,14 +114,14 @@ const char *store_record_get_identity(const void *data, size_t size, struct stor
     if (size != STORE_IDENTITY_SIZE) {
         return "record has the wrong size";
     }
-    found.id = cursor_u32(&c);
+    found.node_id = cursor_u32(&c);
     found.created_ms = cursor_u64(&c);
-    cursor_copy(&c, &found.store, sizeof found.store);
+    cursor_copy(&c, &found.store_id, sizeof found.store_id);
     *out = found;
     return NULL;
 }
 
-uint32_t store_record_format(const void *data, size_t size)
+uint32_t store_record_get_format(const void *data, size_t size)
 {
     struct cursor c;
 
@@ -130,10 +130,11 @@ uint32_t store_record_format(const void *data, size_t size)
 
 bool store_record_same_identity(const struct store_identity *a, const struct store_identity *b)
 {
-    return a->id == b->id && a->created_ms == b->created_ms && uuid_equal(&a->store, &b->store);
+    return a->node_id == b->node_id && a->created_ms == b->created_ms &&
+           uuid_equal(&a->store_id, &b->store_id);
 }
 
-void store_record_put_hard(const struct store_hard_state *hard, uint8_t out[STORE_HARD_SIZE])
+void store_record_put_hard_state(const struct store_hard_state *hard, uint8_t out[STORE_HARD_SIZE])
 {
     uint8_t *p = put_u32(out + 4, hard->vote);
 
@@ -143,7 +144,7 @@ void store_record_put_hard(const struct store_hard_state *hard, uint8_t out[STOR
     put_checksum(STORE_NAME_HARD, out, STORE_HARD_SIZE);
 }
 
-const char *store_record_get_hard(const void *data, size_t size, struct store_hard_state *out)
+const char *store_record_get_hard_state(const void *data, size_t size, struct store_hard_state *out)
 {
     struct store_hard_state found;
     struct cursor c;
@@ -163,45 +164,46 @@ const char *store_record_get_hard(const void *data, size_t size, struct store_ha
     return NULL;
 }
 
-void store_record_put_position(const struct store_position *position,
+void store_record_put_position(const struct store_journal_position *position,
                                uint8_t out[STORE_POSITION_SIZE])
 {
-    uint8_t *p = put_u32(out + 4, position->pages);
+    uint8_t *p = put_u32(out + 4, position->journal_pages);
 
-    p = put_u64(p, position->number);
-    p = put_u32(put_u32(p, position->page), 0);
-    (void)put_u64(p, position->held);
+    p = put_u64(p, position->next_batch);
+    p = put_u32(put_u32(p, position->next_page), 0);
+    (void)put_u64(p, position->last_batch_in_lmdb);
     put_checksum(STORE_NAME_POSITION, out, STORE_POSITION_SIZE);
 }
 
-const char *store_record_get_position(const void *data, size_t size, struct store_position *out)
+const char *store_record_get_position(const void *data, size_t size,
+                                      struct store_journal_position *out)
 {
-    struct store_position found;
+    struct store_journal_position found;
     struct cursor c;
     const char *why = verify_checksum(STORE_NAME_POSITION, data, size, &c);
 
     if (why || size != STORE_POSITION_SIZE) {
         return why ? why : "record has the wrong size";
     }
-    found.pages = cursor_u32(&c);
-    found.number = cursor_u64(&c);
-    found.page = cursor_u32(&c);
+    found.journal_pages = cursor_u32(&c);
+    found.next_batch = cursor_u64(&c);
+    found.next_page = cursor_u32(&c);
     (void)cursor_u32(&c);
-    found.held = cursor_u64(&c);
-    if (found.page >= found.pages || found.held >= found.number) {
+    found.last_batch_in_lmdb = cursor_u64(&c);
+    if (found.next_page >= found.journal_pages || found.last_batch_in_lmdb >= found.next_batch) {
         return "its numbers are impossible";
     }
     *out = found;
     return NULL;
 }
 
-void store_record_put_boot(uint64_t incarnation, uint8_t out[STORE_BOOT_SIZE])
+void store_record_put_start_count(uint64_t incarnation, uint8_t out[STORE_BOOT_SIZE])
 {
     (void)put_u64(put_u32(out + 4, 0), incarnation);
     put_checksum(STORE_NAME_BOOT, out, STORE_BOOT_SIZE);
 }
 
-const char *store_record_get_boot(const void *data, size_t size, uint64_t *incarnation)
+const char *store_record_get_start_count(const void *data, size_t size, uint64_t *incarnation)
 {
     struct cursor c;
     const char *why = verify_checksum(STORE_NAME_BOOT, data, size, &c);
@@ -246,11 +248,11 @@ const char *store_record_get_version(const void *data, size_t size, char out[STO
 
 /* ---- Points ---- */
 
-static void put_point(struct buf *out, const struct raft_point *p)
+static void put_raft_point(struct buf *out, const struct raft_log_point *p)
 {
     buf_put_u64(out, p->index);
     buf_put_u64(out, p->term);
-    buf_put_u64(out, p->chain);
+    buf_put_u64(out, p->chain_hash);
     buf_put_u64(out, p->membership_index);
     if (p->membership) {
         buf_put(out, p->membership->data, p->membership->size);
@@ -258,16 +260,16 @@ static void put_point(struct buf *out, const struct raft_point *p)
 }
 
 /* Decodes a point from the rest of the record. Returns false if it is invalid. */
-static bool get_point(struct cursor *c, struct raft_point *out)
+static bool get_raft_point(struct cursor *c, struct raft_log_point *out)
 {
-    struct raft_point p = {.index = cursor_u64(c)};
+    struct raft_log_point p = {.index = cursor_u64(c)};
 
     p.term = cursor_u64(c);
-    p.chain = cursor_u64(c);
+    p.chain_hash = cursor_u64(c);
     p.membership_index = cursor_u64(c);
     size_t size = c->left;
     const uint8_t *membership = cursor_bytes(c, size);
-    if (c->bad || p.index == 0 || p.membership_index > p.index) {
+    if (c->has_overrun || p.index == 0 || p.membership_index > p.index) {
         return false;
     }
     p.membership = size ? blob_copy(membership, (uint32_t)size) : NULL;
@@ -275,15 +277,15 @@ static bool get_point(struct cursor *c, struct raft_point *out)
     return true;
 }
 
-void store_record_put_base(const struct raft_point *base, struct buf *out)
+void store_record_put_base(const struct raft_log_point *base, struct buf *out)
 {
     out->size = 0;
     buf_put_u64(out, 0); /* the checksum, and 4 unused bytes */
-    put_point(out, base);
+    put_raft_point(out, base);
     put_checksum(STORE_NAME_BASE, out->data, out->size);
 }
 
-const char *store_record_get_base(const void *data, size_t size, struct raft_point *out)
+const char *store_record_get_base(const void *data, size_t size, struct raft_log_point *out)
 {
     struct cursor c;
     const char *why = verify_checksum(STORE_NAME_BASE, data, size, &c);
@@ -292,7 +294,7 @@ const char *store_record_get_base(const void *data, size_t size, struct raft_poi
         return why;
     }
     (void)cursor_u32(&c);
-    return get_point(&c, out) ? NULL : "record has the wrong size";
+    return get_raft_point(&c, out) ? NULL : "record has the wrong size";
 }
 
 enum { APPLIED_INSTALLED = 1 };
@@ -301,10 +303,10 @@ void store_record_put_applied(const struct store_applied *applied, struct buf *o
 {
     out->size = 0;
     buf_put_u32(out, 0); /* the checksum */
-    buf_put_u32(out, applied->installed ? APPLIED_INSTALLED : 0);
+    buf_put_u32(out, applied->is_from_snapshot ? APPLIED_INSTALLED : 0);
     buf_put_u64(out, applied->revision);
     buf_put_u64(out, applied->digest);
-    put_point(out, &applied->at);
+    put_raft_point(out, &applied->last_entry);
     put_checksum(STORE_NAME_APPLIED, out->data, out->size);
 }
 
@@ -320,11 +322,11 @@ const char *store_record_get_applied(const void *data, size_t size, struct store
     uint32_t flags = cursor_u32(&c);
     found.revision = cursor_u64(&c);
     found.digest = cursor_u64(&c);
-    found.installed = flags & APPLIED_INSTALLED;
+    found.is_from_snapshot = flags & APPLIED_INSTALLED;
     if (flags & ~(uint32_t)APPLIED_INSTALLED) {
         return "flags are not known to this raftd";
     }
-    if (!get_point(&c, &found.at)) {
+    if (!get_raft_point(&c, &found.last_entry)) {
         return "record has the wrong size";
     }
     *out = found;
@@ -335,7 +337,7 @@ const char *store_record_get_applied(const void *data, size_t size, struct store
 
 /* Returns the checksum of a log record. It covers the index, so that a record under the wrong key
  * is detected. */
-static uint32_t sum_entry(raft_index index, const uint8_t *record, size_t size)
+static uint32_t entry_checksum(raft_index index, const uint8_t *record, size_t size)
 {
     uint64_t key = htole64(index);
 
@@ -361,11 +363,11 @@ void store_record_put_entry(const struct raft_entry *entry, uint8_t *out)
     *p++ = (uint8_t)entry->type;
     p = put_u16(p, 0);
     p = put_u64(p, entry->term);
-    p = put_u64(p, entry->chain);
+    p = put_u64(p, entry->chain_hash);
     if (payload_size) {
         memcpy(p, entry->data->data, payload_size);
     }
-    (void)put_u32(out, sum_entry(entry->index, out, STORE_ENTRY_HEADER_SIZE + payload_size));
+    (void)put_u32(out, entry_checksum(entry->index, out, STORE_ENTRY_HEADER_SIZE + payload_size));
 }
 
 static bool is_entry_type(uint8_t type)
@@ -381,7 +383,7 @@ const char *store_record_get_entry(raft_index index, const void *data, size_t si
     if (size < STORE_ENTRY_HEADER_SIZE) {
         return "record too short";
     }
-    if (cursor_u32(&c) != sum_entry(index, data, size)) {
+    if (cursor_u32(&c) != entry_checksum(index, data, size)) {
         return "checksum differs";
     }
     uint8_t version = cursor_u8(&c);
@@ -392,18 +394,18 @@ const char *store_record_get_entry(raft_index index, const void *data, size_t si
     }
     out->type = (enum raft_entry_type)type;
     out->term = cursor_u64(&c);
-    out->chain = cursor_u64(&c);
+    out->chain_hash = cursor_u64(&c);
     out->payload_size = c.left;
     out->payload = cursor_bytes(&c, c.left);
     return NULL;
 }
 
-struct raft_entry store_record_entry(raft_index index, const struct store_entry_view *view)
+struct raft_entry store_record_view_to_entry(raft_index index, const struct store_entry_view *view)
 {
     return (struct raft_entry){
         .index = index,
         .term = view->term,
-        .chain = view->chain,
+        .chain_hash = view->chain_hash,
         .type = view->type,
         .data = view->payload_size ? blob_copy(view->payload, view->payload_size) : NULL};
 }

@@ -19,12 +19,12 @@ enum {
 static const char later_batch[] =
     "it has a later batch than expected: a write was lost, or data.mdb is an older copy";
 
-static uint32_t sum_of(const struct uuid *store, const uint8_t *block)
+static uint32_t block_checksum(const struct uuid *store, const uint8_t *block)
 {
     return crc32c(crc32c(0, store->bytes, sizeof store->bytes), block + 4, BLOCK - 4);
 }
 
-uint32_t store_ring_size(uint64_t file_system_bytes)
+uint32_t store_ring_size_in_pages(uint64_t file_system_bytes)
 {
     uint64_t pages = file_system_bytes / FILE_SYSTEM_PART / STORE_RING_PAGE;
 
@@ -34,9 +34,9 @@ uint32_t store_ring_size(uint64_t file_system_bytes)
 
 /* ---- Writing ---- */
 
-uint64_t store_ring_pages(const struct store_batch *batch)
+uint64_t store_ring_pages_for_batch(const struct store_batch *batch)
 {
-    uint64_t size = BATCH_HEAD + (batch->hard_set ? STORE_HARD_SIZE : 0);
+    uint64_t size = BATCH_HEAD + (batch->has_hard_state ? STORE_HARD_SIZE : 0);
 
     for (uint32_t i = 0; i < batch->entries_count; i++) {
         size += sizeof(uint32_t) + store_record_entry_size(&batch->entries[i]);
@@ -45,16 +45,16 @@ uint64_t store_ring_pages(const struct store_batch *batch)
 }
 
 /* Appends the encoded content of a batch to `out`, which must already have space for it. */
-static void put_content(const struct store_batch *batch, struct buf *out)
+static void encode_batch_content(const struct store_batch *batch, struct buf *out)
 {
-    const struct store_hard_state hard = store_batch_hard(batch);
+    const struct store_hard_state hard = store_batch_hard_state(batch);
 
-    buf_put_u32(out, batch->hard_set ? HAS_HARD : 0);
-    if (batch->hard_set) {
-        store_record_put_hard(&hard, out->data + out->size);
+    buf_put_u32(out, batch->has_hard_state ? HAS_HARD : 0);
+    if (batch->has_hard_state) {
+        store_record_put_hard_state(&hard, out->data + out->size);
         out->size += STORE_HARD_SIZE;
     }
-    buf_put_u64(out, batch->first);
+    buf_put_u64(out, batch->first_index);
     buf_put_u32(out, batch->entries_count);
     for (uint32_t i = 0; i < batch->entries_count; i++) {
         size_t size = store_record_entry_size(&batch->entries[i]);
@@ -70,11 +70,11 @@ static void put_content(const struct store_batch *batch, struct buf *out)
 void store_ring_encode(const struct uuid *store, uint64_t number, const struct store_batch *batch,
                        struct buf *out)
 {
-    size_t blocks = store_ring_pages(batch) * PAGE_BLOCKS;
+    size_t blocks = store_ring_pages_for_batch(batch) * PAGE_BLOCKS;
 
     out->size = 0;
     buf_reserve(out, blocks * BLOCK);
-    put_content(batch, out);
+    encode_batch_content(batch, out);
     memset(out->data + out->size, 0, blocks * CONTENT - out->size);
     for (size_t i = blocks; i-- > 0;) {
         memmove(out->data + i * BLOCK + HEAD, out->data + i * CONTENT, CONTENT);
@@ -83,32 +83,32 @@ void store_ring_encode(const struct uuid *store, uint64_t number, const struct s
         buf_put_u16(out, (uint16_t)blocks);
         buf_put_u64(out, number);
         out->size = i * BLOCK;
-        buf_put_u32(out, sum_of(store, out->data + i * BLOCK));
+        buf_put_u32(out, block_checksum(store, out->data + i * BLOCK));
     }
     out->size = blocks * BLOCK;
 }
 
 /* ---- Blocks ---- */
 
-struct block {
+struct block_header {
     uint64_t offset;
     bool is_damaged;
-    uint16_t position, count;
-    uint64_t number; /* 0: it was never written */
+    uint16_t index_in_batch, blocks_in_batch;
+    uint64_t batch_number; /* 0: it was never written */
 };
 
-static struct block block_at(const struct store_ring *ring, uint64_t at)
+static struct block_header read_block_header(const struct store_ring *ring, uint64_t at)
 {
     static const uint8_t zeros[BLOCK];
-    struct block b = {.offset = at % ((uint64_t)ring->pages * PAGE_BLOCKS) * BLOCK};
+    struct block_header b = {.offset = at % ((uint64_t)ring->page_count * PAGE_BLOCKS) * BLOCK};
     const uint8_t *bytes = ring->bytes + b.offset;
     struct cursor c = cursor_over(bytes, HEAD);
 
     if (memcmp(bytes, zeros, BLOCK) != 0) {
-        b.is_damaged = cursor_u32(&c) != sum_of(&ring->store, bytes);
-        b.position = cursor_u16(&c);
-        b.count = cursor_u16(&c);
-        b.number = cursor_u64(&c);
+        b.is_damaged = cursor_u32(&c) != block_checksum(&ring->store_id, bytes);
+        b.index_in_batch = cursor_u16(&c);
+        b.blocks_in_batch = cursor_u16(&c);
+        b.batch_number = cursor_u64(&c);
     }
     return b;
 }
@@ -120,13 +120,13 @@ static uint64_t scan_highest_batch(const struct store_ring *ring, struct store_r
     uint64_t highest = 0;
 
     r->is_intact = true;
-    for (uint64_t at = 0; at < (uint64_t)ring->pages * PAGE_BLOCKS; at++) {
-        const struct block b = block_at(ring, at);
+    for (uint64_t at = 0; at < (uint64_t)ring->page_count * PAGE_BLOCKS; at++) {
+        const struct block_header b = read_block_header(ring, at);
 
         r->is_intact = r->is_intact && !b.is_damaged;
-        if (!b.is_damaged && b.number > highest) {
-            highest = b.number;
-            r->offset = b.offset;
+        if (!b.is_damaged && b.batch_number > highest) {
+            highest = b.batch_number;
+            r->bad_block_offset = b.offset;
         }
     }
     return highest;
@@ -138,35 +138,37 @@ static uint64_t scan_highest_batch(const struct store_ring *ring, struct store_r
 static const char *gather_batch(const struct store_ring *ring, struct store_replay *r,
                                 struct buf *content)
 {
-    uint64_t start = (uint64_t)r->position.page * PAGE_BLOCKS;
-    const struct block first = block_at(ring, start);
-    uint32_t count = first.number == r->position.number && first.count ? first.count : 1;
+    uint64_t start = (uint64_t)r->position.next_page * PAGE_BLOCKS;
+    const struct block_header first = read_block_header(ring, start);
+    uint32_t count = first.batch_number == r->position.next_batch && first.blocks_in_batch
+                         ? first.blocks_in_batch
+                         : 1;
 
     for (uint32_t i = 0; i < count; i++) {
-        const struct block b = block_at(ring, start + i);
+        const struct block_header b = read_block_header(ring, start + i);
 
-        r->offset = b.offset;
-        if (b.is_damaged || b.number > r->position.number) {
+        r->bad_block_offset = b.offset;
+        if (b.is_damaged || b.batch_number > r->position.next_batch) {
             return b.is_damaged ? "the checksum of a block differs" : later_batch;
         }
-        if (b.number < r->position.number) {
+        if (b.batch_number < r->position.next_batch) {
             continue;
         }
-        if (b.position != i || b.count != count || count % PAGE_BLOCKS) {
+        if (b.index_in_batch != i || b.blocks_in_batch != count || count % PAGE_BLOCKS) {
             return "a block is in the wrong place";
         }
         buf_put(content, ring->bytes + b.offset + HEAD, CONTENT);
     }
-    r->offset = first.offset;
+    r->bad_block_offset = first.offset;
     content->size = content->size == (size_t)count * CONTENT ? content->size : 0;
     return NULL;
 }
 
 /* ---- Batches ---- */
 
-static const char *merge(struct store_replay *r, const struct store_batch *part)
+static const char *merge_into_tail(struct store_replay *r, const struct store_batch *part)
 {
-    const char *why = store_shape_advance(&r->shape, part);
+    const char *why = store_shape_advance(&r->log_shape, part);
 
     if (!why) {
         store_tail_add(&r->tail, part);
@@ -179,10 +181,10 @@ static const char *replay_hard_state(struct store_replay *r, struct cursor *c)
     struct store_batch part = {0};
     struct store_hard_state hard = {0};
     const char *why =
-        store_record_get_hard(cursor_bytes(c, STORE_HARD_SIZE), STORE_HARD_SIZE, &hard);
+        store_record_get_hard_state(cursor_bytes(c, STORE_HARD_SIZE), STORE_HARD_SIZE, &hard);
 
-    store_batch_set_hard(&part, hard);
-    return why ? why : merge(r, &part);
+    store_batch_set_hard_state(&part, hard);
+    return why ? why : merge_into_tail(r, &part);
 }
 
 static const char *replay_entry(struct store_replay *r, struct cursor *c, raft_index index)
@@ -190,14 +192,15 @@ static const char *replay_entry(struct store_replay *r, struct cursor *c, raft_i
     struct store_entry_view view;
     uint32_t size = cursor_u32(c);
     const uint8_t *record = cursor_bytes(c, size);
-    const char *why = c->bad ? "an entry is longer than its batch"
-                             : store_record_get_entry(index, record, size, &view);
+    const char *why = c->has_overrun ? "an entry is longer than its batch"
+                                     : store_record_get_entry(index, record, size, &view);
 
     if (why) {
         return why;
     }
-    const struct raft_entry entry = store_record_entry(index, &view);
-    why = merge(r, &(struct store_batch){.first = index, .entries = &entry, .entries_count = 1});
+    const struct raft_entry entry = store_record_view_to_entry(index, &view);
+    why = merge_into_tail(
+        r, &(struct store_batch){.first_index = index, .entries = &entry, .entries_count = 1});
     blob_unref(entry.data);
     return why;
 }
@@ -216,9 +219,9 @@ static const char *replay_batch(struct store_replay *r, const struct buf *conten
     for (uint32_t i = 0; !why && i < count; i++) {
         why = replay_entry(r, &c, first + i);
     }
-    r->position.number++;
-    r->position.page =
-        (r->position.page + (uint32_t)(content->size / PAGE_CONTENT)) % r->position.pages;
+    r->position.next_batch++;
+    r->position.next_page = (r->position.next_page + (uint32_t)(content->size / PAGE_CONTENT)) %
+                            r->position.journal_pages;
     return why;
 }
 
@@ -227,7 +230,7 @@ const char *store_ring_replay(const struct store_ring *ring, struct store_replay
     struct buf content = BUF_INIT;
     const char *why = NULL;
 
-    if (ring->pages == 0 || ring->pages != r->position.pages) {
+    if (ring->page_count == 0 || ring->page_count != r->position.journal_pages) {
         return "it is missing, or does not have the size that data.mdb has recorded";
     }
     do {
@@ -240,15 +243,15 @@ const char *store_ring_replay(const struct store_ring *ring, struct store_replay
         return why;
     }
     uint64_t highest = scan_highest_batch(ring, r);
-    if (highest > r->position.number) {
+    if (highest > r->position.next_batch) {
         return later_batch;
     }
-    return highest < r->position.held ? "it is an older copy than data.mdb" : NULL;
+    return highest < r->position.last_batch_in_lmdb ? "it is an older copy than data.mdb" : NULL;
 }
 
-const char *store_ring_check_unneeded(const struct store_ring *ring, struct store_replay *r)
+const char *store_ring_check_no_replay(const struct store_ring *ring, struct store_replay *r)
 {
     uint64_t highest = scan_highest_batch(ring, r);
 
-    return highest > 0 && highest >= r->position.number ? later_batch : NULL;
+    return highest > 0 && highest >= r->position.next_batch ? later_batch : NULL;
 }

@@ -24,30 +24,31 @@ enum {
     STORE_RING_GAP = 1000,
 };
 
-uint32_t store_ring_size(uint64_t file_system_bytes); /* in pages */
-uint64_t store_ring_pages(const struct store_batch *batch);
+uint32_t store_ring_size_in_pages(uint64_t file_system_bytes); /* in pages */
+uint64_t store_ring_pages_for_batch(const struct store_batch *batch);
 /* Encodes a batch as journal pages in `out`. It takes 1 to STORE_RING_PAGES_MAX pages. */
 void store_ring_encode(const struct uuid *store, uint64_t number, const struct store_batch *batch,
                        struct buf *out);
 
 struct store_ring { /* a whole file; borrowed */
-    struct uuid store;
+    struct uuid store_id;
     const uint8_t *bytes;
-    uint32_t pages;
+    uint32_t page_count;
 };
 
 struct store_replay {
-    struct store_position position; /* in: the record `jrn`. Out: after the last whole batch */
-    struct store_log_shape shape;   /* in: of LMDB. Out: with the tail */
-    struct store_tail tail;         /* out; the caller frees it, also after a refusal */
-    bool is_intact;                 /* out: no block has a wrong checksum */
-    uint64_t offset;                /* out: of the block that was refused */
+    struct store_journal_position
+        position;                     /* in: the record `jrn`. Out: after the last whole batch */
+    struct store_log_shape log_shape; /* in: of LMDB. Out: with the tail */
+    struct store_tail tail;           /* out; the caller frees it, also after a refusal */
+    bool is_intact;                   /* out: no block has a wrong checksum */
+    uint64_t bad_block_offset;        /* out: of the block that was refused */
 };
 
-/* store_ring_replay() reads the batches that LMDB lacks into `r`. store_ring_check_unneeded()
+/* store_ring_replay() reads the batches that LMDB lacks into `r`. store_ring_check_no_replay()
  * checks a journal that needs no replay. Both return NULL, or why the file is damaged or does not
  * belong to data.mdb. */
 const char *store_ring_replay(const struct store_ring *ring, struct store_replay *r);
-const char *store_ring_check_unneeded(const struct store_ring *ring, struct store_replay *r);
+const char *store_ring_check_no_replay(const struct store_ring *ring, struct store_replay *r);
 
 #endif

@@ -13,7 +13,7 @@
 
 static_assert(sizeof(size_t) == sizeof(raft_index), "MDB_INTEGERKEY takes keys of size_t");
 
-static raft_index index_of(const MDB_val *key)
+static raft_index key_to_index(const MDB_val *key)
 {
     raft_index index = 0;
 
@@ -23,21 +23,21 @@ static raft_index index_of(const MDB_val *key)
     return index; /* 0 is never valid: every reader compares with the index it expects */
 }
 
-static MDB_val key_of(raft_index *index)
+static MDB_val index_to_key(raft_index *index)
 {
     return (MDB_val){sizeof *index, index};
 }
 
 /* Gets the index of the first or last entry, as `end` says, or 0 if the log is empty. Returns
  * LMDB's code. */
-static int index_at(MDB_cursor *cursor, MDB_cursor_op end, raft_index *out)
+static int first_or_last_index(MDB_cursor *cursor, MDB_cursor_op end, raft_index *out)
 {
     MDB_val key;
     MDB_val value;
     int rc = mdb_cursor_get(cursor, &key, &value, end);
 
     if (rc == 0) {
-        *out = index_of(&key);
+        *out = key_to_index(&key);
     } else if (rc == MDB_NOTFOUND) {
         *out = 0;
         rc = 0;
@@ -53,9 +53,9 @@ int store_rlog_bounds(MDB_txn *txn, MDB_dbi dbi, raft_index *first, raft_index *
     if (rc != 0) {
         return rc;
     }
-    rc = index_at(cursor, MDB_FIRST, first);
+    rc = first_or_last_index(cursor, MDB_FIRST, first);
     if (rc == 0) {
-        rc = index_at(cursor, MDB_LAST, last);
+        rc = first_or_last_index(cursor, MDB_LAST, last);
     }
     mdb_cursor_close(cursor);
     return rc;
@@ -70,7 +70,7 @@ static int delete_records(MDB_cursor *cursor, MDB_val *key, MDB_cursor_op first,
     MDB_val value;
     int rc = mdb_cursor_get(cursor, key, &value, first);
 
-    while (rc == 0 && index_of(key) <= last) {
+    while (rc == 0 && key_to_index(key) <= last) {
         rc = mdb_cursor_del(cursor, 0);
         if (rc == 0) {
             rc = mdb_cursor_get(cursor, key, &value, MDB_NEXT);
@@ -79,11 +79,11 @@ static int delete_records(MDB_cursor *cursor, MDB_val *key, MDB_cursor_op first,
     return rc == MDB_NOTFOUND ? 0 : rc;
 }
 
-static int cut_from(MDB_cursor *cursor, raft_index first, raft_index base)
+static int truncate_log_from(MDB_cursor *cursor, raft_index first, raft_index base)
 {
     raft_index last;
-    MDB_val key = key_of(&first);
-    int rc = index_at(cursor, MDB_LAST, &last);
+    MDB_val key = index_to_key(&first);
+    int rc = first_or_last_index(cursor, MDB_LAST, &last);
 
     if (rc != 0) {
         return rc;
@@ -96,7 +96,7 @@ static int cut_from(MDB_cursor *cursor, raft_index first, raft_index base)
 static int append(MDB_cursor *cursor, const struct raft_entry *entry)
 {
     raft_index index = entry->index;
-    MDB_val key = key_of(&index);
+    MDB_val key = index_to_key(&index);
     MDB_val value = {store_record_entry_size(entry), NULL};
     int rc = mdb_cursor_put(cursor, &key, &value, MDB_APPEND | MDB_RESERVE);
 
@@ -106,12 +106,12 @@ static int append(MDB_cursor *cursor, const struct raft_entry *entry)
     return rc;
 }
 
-int store_rlog_base(const struct store_env *env, MDB_txn *txn, struct raft_point *out)
+int store_rlog_read_base(const struct store_env *env, MDB_txn *txn, struct raft_log_point *out)
 {
     MDB_val value;
     int rc = store_env_get(env, txn, STORE_NAME_BASE, &value);
 
-    *out = (struct raft_point){0};
+    *out = (struct raft_log_point){0};
     if (rc == MDB_NOTFOUND) {
         return 0;
     }
@@ -127,7 +127,7 @@ int store_rlog_base(const struct store_env *env, MDB_txn *txn, struct raft_point
     return why ? -RD_ECORRUPT : 0;
 }
 
-static int put_base(const struct store_env *env, MDB_txn *txn, const struct raft_point *base)
+static int put_base(const struct store_env *env, MDB_txn *txn, const struct raft_log_point *base)
 {
     struct buf record = BUF_INIT;
 
@@ -141,24 +141,24 @@ static int trim_log(const struct store_env *env, MDB_txn *txn, MDB_dbi dbi, MDB_
                     const struct store_batch *batch)
 {
     MDB_val key;
-    int rc = batch->reset ? mdb_drop(txn, dbi, 0)
-                          : delete_records(cursor, &key, MDB_FIRST, batch->base->index);
+    int rc = batch->clears_log ? mdb_drop(txn, dbi, 0)
+                               : delete_records(cursor, &key, MDB_FIRST, batch->trim_to->index);
 
-    return rc ? rc : put_base(env, txn, batch->base);
+    return rc ? rc : put_base(env, txn, batch->trim_to);
 }
 
 static int replace_entries(const struct store_env *env, MDB_txn *txn, MDB_cursor *cursor,
                            const struct store_batch *batch)
 {
-    struct raft_point base;
+    struct raft_log_point base;
 
-    if (store_rlog_base(env, txn, &base)) {
+    if (store_rlog_read_base(env, txn, &base)) {
         return MDB_CORRUPTED;
     }
-    int rc = cut_from(cursor, batch->first, base.index);
+    int rc = truncate_log_from(cursor, batch->first_index, base.index);
     raft_point_done(&base);
     for (uint32_t i = 0; rc == 0 && i < batch->entries_count; i++) {
-        rd_assert(batch->entries[i].index == batch->first + i);
+        rd_assert(batch->entries[i].index == batch->first_index + i);
         rc = append(cursor, &batch->entries[i]);
     }
     return rc;
@@ -173,10 +173,10 @@ int store_rlog_write(const struct store_env *env, MDB_txn *txn, MDB_dbi dbi,
     if (rc != 0) {
         return rc;
     }
-    if (batch->base) {
+    if (batch->trim_to) {
         rc = trim_log(env, txn, dbi, cursor, batch);
     }
-    if (rc == 0 && batch->first != 0) {
+    if (rc == 0 && batch->first_index != 0) {
         rc = replace_entries(env, txn, cursor, batch);
     }
     mdb_cursor_close(cursor);
@@ -185,9 +185,9 @@ int store_rlog_write(const struct store_env *env, MDB_txn *txn, MDB_dbi dbi,
 
 /* ---- Reading ---- */
 
-int store_reader_open(const struct store_env *env, MDB_dbi dbi, struct store_reader *out)
+int store_reader_open(const struct store_env *env, MDB_dbi dbi, struct store_log_reader *out)
 {
-    struct store_reader r = {.env = env};
+    struct store_log_reader r = {.env = env};
     int rc = mdb_txn_begin(env->mdb, NULL, MDB_RDONLY, &r.txn);
 
     if (rc != 0) {
@@ -203,16 +203,16 @@ int store_reader_open(const struct store_env *env, MDB_dbi dbi, struct store_rea
     return 0;
 }
 
-void store_reader_close(struct store_reader *r)
+void store_reader_close(struct store_log_reader *r)
 {
     if (r->txn) {
         mdb_cursor_close(r->cursor);
         mdb_txn_abort(r->txn);
     }
-    *r = (struct store_reader){0};
+    *r = (struct store_log_reader){0};
 }
 
-int store_reader_begin(struct store_reader *r)
+int store_reader_begin(struct store_log_reader *r)
 {
     int rc = mdb_txn_renew(r->txn);
 
@@ -225,44 +225,47 @@ int store_reader_begin(struct store_reader *r)
     return rc;
 }
 
-void store_reader_end(struct store_reader *r)
+void store_reader_end(struct store_log_reader *r)
 {
     mdb_txn_reset(r->txn);
 }
 
-static int report_bad_entry(const struct store_reader *r, raft_index index, const char *why)
+static int report_bad_entry(const struct store_log_reader *r, raft_index index, const char *why)
 {
     log_error("store", "a log entry cannot be trusted", LOG_STR("path", r->env->path),
               LOG_U64("index", index), LOG_STR("reason", why), LOG_STR("do", STORE_FAULT_DAMAGED));
     return -RD_ECORRUPT;
 }
 
-struct store_log_walk store_walk_after(const struct raft_point *base, raft_term term_max)
+struct store_log_walk store_walk_init_after(const struct raft_log_point *base, raft_term term_max)
 {
-    return (struct store_log_walk){
-        .next = base->index + 1, .term = base->term, .chain = base->chain, .term_max = term_max};
+    return (struct store_log_walk){.next_index = base->index + 1,
+                                   .previous_term = base->term,
+                                   .previous_chain_hash = base->chain_hash,
+                                   .term_max = term_max};
 }
 
 /* Checks the index, term and chain value of `entry` against the previous entry, and advances.
  * Returns NULL, or why it is not the next entry of this log. */
 static const char *verify_next_entry(struct store_log_walk *w, const struct raft_entry *entry)
 {
-    if (entry->index != w->next) {
+    if (entry->index != w->next_index) {
         return "the entry is missing";
     }
-    if (entry->term < w->term) {
+    if (entry->term < w->previous_term) {
         return "its term is below the term of the entry before";
     }
     if (entry->term > w->term_max) {
         return "its term is above the saved term";
     }
-    if (!w->lacks_chain && raft_chain_after(w->chain, entry) != entry->chain) {
+    if (!w->is_chain_hash_unknown &&
+        raft_next_chain_hash(w->previous_chain_hash, entry) != entry->chain_hash) {
         return "its chain does not continue the entry before";
     }
-    w->next++;
-    w->term = entry->term;
-    w->chain = entry->chain;
-    w->lacks_chain = false;
+    w->next_index++;
+    w->previous_term = entry->term;
+    w->previous_chain_hash = entry->chain_hash;
+    w->is_chain_hash_unknown = false;
     return NULL;
 }
 
@@ -271,14 +274,14 @@ const char *store_walk_verify_next(struct store_log_walk *w, raft_index index, s
 {
     struct store_entry_view view;
 
-    if (index != w->next) {
+    if (index != w->next_index) {
         return "the entry is missing";
     }
     const char *why = store_record_get_entry(index, record.data, record.left, &view);
     if (why) {
         return why;
     }
-    *out = store_record_entry(w->next, &view);
+    *out = store_record_view_to_entry(w->next_index, &view);
     why = verify_next_entry(w, out);
     if (why) {
         blob_unref(out->data);
@@ -286,58 +289,59 @@ const char *store_walk_verify_next(struct store_log_walk *w, raft_index index, s
     return why;
 }
 
-bool store_rlog_can_drop(const struct raft_point *applied, raft_index index)
+bool store_rlog_can_drop_entry(const struct raft_log_point *applied, raft_index index)
 {
     return applied && index <= applied->index;
 }
 
-void store_rlog_report_drop(const char *path, const struct store_bad_entry *bad)
+void store_rlog_warn_of_drop(const char *path, const struct store_bad_entry *bad)
 {
     log_warning("store",
                 "a log entry cannot be trusted, but the state on disk has it: the log begins after "
                 "that from now on",
                 LOG_STR("path", path), LOG_U64("index", bad->index), LOG_STR("reason", bad->why),
-                LOG_U64("first", bad->applied + 1), LOG_STR("do", "check the disk"));
+                LOG_U64("first", bad->applied_index + 1), LOG_STR("do", "check the disk"));
 }
 
-static int bad_entry(const struct store_reader *r, const struct store_verify_basis *trust,
-                     raft_index index, const char *why)
+static int drop_or_refuse_bad_entry(const struct store_log_reader *r,
+                                    const struct store_verify_basis *trust, raft_index index,
+                                    const char *why)
 {
-    if (!store_rlog_can_drop(trust->applied, index)) {
+    if (!store_rlog_can_drop_entry(trust->applied, index)) {
         return report_bad_entry(r, index, why);
     }
-    store_rlog_report_drop(r->env->path,
-                           &(struct store_bad_entry){index, why, trust->applied->index});
+    store_rlog_warn_of_drop(r->env->path,
+                            &(struct store_bad_entry){index, why, trust->applied->index});
     return 1;
 }
 
-static int verify_all(struct store_reader *r, const struct store_verify_basis *trust,
-                      struct store_log_walk *w, store_entry_cb *cb, void *arg)
+static int verify_lmdb_entries(struct store_log_reader *r, const struct store_verify_basis *trust,
+                               struct store_log_walk *w, store_entry_cb *cb, void *arg)
 {
     MDB_val key;
     MDB_val value;
-    struct store_mapped mapped = {0};
+    struct store_mapped_pages mapped = {0};
     raft_index last = 0;
-    int rc = index_at(r->cursor, MDB_LAST, &last);
+    int rc = first_or_last_index(r->cursor, MDB_LAST, &last);
 
     if (rc == 0) {
         rc = mdb_cursor_get(r->cursor, &key, &value, MDB_FIRST);
     }
-    for (; rc == 0 && w->next != trust->tail.first;
+    for (; rc == 0 && w->next_index != trust->journal_tail.first_index;
          rc = mdb_cursor_get(r->cursor, &key, &value, MDB_NEXT)) {
         struct raft_entry entry;
-        const char *why = store_walk_verify_next(w, index_of(&key),
+        const char *why = store_walk_verify_next(w, key_to_index(&key),
                                                  cursor_over(value.mv_data, value.mv_size), &entry);
         if (why) {
-            return bad_entry(r, trust, w->next, why);
+            return drop_or_refuse_bad_entry(r, trust, w->next_index, why);
         }
-        store_mapped_add(&mapped, value);
+        store_mapped_track_value(&mapped, value);
         int code = cb(arg, &entry);
         blob_unref(entry.data);
         if (code == 0) {
-            code =
-                store_long_work_report("verifying the log", "entries",
-                                       entry.index - trust->base->index, last - trust->base->index);
+            code = store_long_work_report("verifying the log", "entries",
+                                          entry.index - trust->log_base->index,
+                                          last - trust->log_base->index);
         }
         if (code != 0) {
             return code;
@@ -348,28 +352,29 @@ static int verify_all(struct store_reader *r, const struct store_verify_basis *t
                : store_fault_report_running("the log cannot be read", r->env->path, rc);
 }
 
-int store_rlog_verify(struct store_reader *r, const struct store_verify_basis *trust,
+int store_rlog_verify(struct store_log_reader *r, const struct store_verify_basis *trust,
                       store_entry_cb *cb, void *arg)
 {
-    struct store_log_walk walk = store_walk_after(trust->base, trust->term_max);
+    struct store_log_walk walk = store_walk_init_after(trust->log_base, trust->term_max);
     int rc = store_reader_begin(r);
 
     if (rc != 0) {
         return store_fault_report("the log cannot be read", r->env->path, rc);
     }
-    int code = verify_all(r, trust, &walk, cb, arg);
+    int code = verify_lmdb_entries(r, trust, &walk, cb, arg);
     store_reader_end(r);
-    for (uint32_t i = 0; code == 0 && i < trust->tail.entries_count; i++) {
-        const char *why = verify_next_entry(&walk, &trust->tail.entries[i]);
+    for (uint32_t i = 0; code == 0 && i < trust->journal_tail.entries_count; i++) {
+        const char *why = verify_next_entry(&walk, &trust->journal_tail.entries[i]);
 
-        code = why ? bad_entry(r, trust, walk.next, why) : cb(arg, &trust->tail.entries[i]);
+        code = why ? drop_or_refuse_bad_entry(r, trust, walk.next_index, why)
+                   : cb(arg, &trust->journal_tail.entries[i]);
     }
     return code;
 }
 
 /* Logs that an entry which the Raft core needs is missing or damaged, and exits. The service
  * manager may restart raftd, and the next start finds out whether the entry is still needed. */
-[[noreturn]] static void die_of_bad_entry(const struct store_reader *r, raft_index index,
+[[noreturn]] static void die_of_bad_entry(const struct store_log_reader *r, raft_index index,
                                           const char *why)
 {
     log_error("store", "a log entry cannot be trusted, raftd ends", LOG_STR("path", r->env->path),
@@ -380,13 +385,14 @@ int store_rlog_verify(struct store_reader *r, const struct store_verify_basis *t
     log_exit(RD_EXIT_IO);
 }
 
-static struct store_entry_view view_or_die(const struct store_reader *r, raft_index index,
-                                           const MDB_val *key, const MDB_val *value)
+static struct store_entry_view decode_entry_or_exit(const struct store_log_reader *r,
+                                                    raft_index index, const MDB_val *key,
+                                                    const MDB_val *value)
 {
     struct store_entry_view view = {0};
     const char *why = "the entry is missing";
 
-    if (index_of(key) == index) {
+    if (key_to_index(key) == index) {
         why = store_record_get_entry(index, value->mv_data, value->mv_size, &view);
     }
     if (why) {
@@ -395,10 +401,10 @@ static struct store_entry_view view_or_die(const struct store_reader *r, raft_in
     return view;
 }
 
-uint32_t store_rlog_load(struct store_reader *r, raft_index first, uint32_t count_max,
+uint32_t store_rlog_load(struct store_log_reader *r, raft_index first, uint32_t count_max,
                          uint64_t bytes_max, struct raft_entry *out)
 {
-    MDB_val key = key_of(&first);
+    MDB_val key = index_to_key(&first);
     MDB_val value;
     uint32_t count = 0;
     uint64_t bytes = 0;
@@ -408,12 +414,12 @@ uint32_t store_rlog_load(struct store_reader *r, raft_index first, uint32_t coun
         rc = mdb_cursor_get(r->cursor, &key, &value, MDB_SET_KEY);
     }
     for (; rc == 0; rc = mdb_cursor_get(r->cursor, &key, &value, MDB_NEXT)) {
-        struct store_entry_view view = view_or_die(r, first + count, &key, &value);
+        struct store_entry_view view = decode_entry_or_exit(r, first + count, &key, &value);
         bytes += view.payload_size;
         if (count > 0 && bytes > bytes_max) {
             break;
         }
-        out[count] = store_record_entry(first + count, &view);
+        out[count] = store_record_view_to_entry(first + count, &view);
         if (++count == count_max) {
             break;
         }

@@ -13,21 +13,21 @@
 #include "store/pages.h"
 #include "store/store.h"
 
-struct store_tally { /* the rows that a scrub has counted so far */
-    const struct store_auditor *auditor;
-    void *audit;
-    const struct store_partial_check *part; /* has the name of the last row counted */
-    bool is_void; /* the rows have changed in a way that invalidates the count */
+struct store_scrub_tally { /* the rows that a scrub has counted so far */
+    const struct store_digest_checker *auditor;
+    void *audit_state;
+    const struct store_partial_check *scrub_progress; /* has the name of the last row counted */
+    bool is_invalidated; /* the rows have changed in a way that invalidates the count */
 };
 
 /* Adds a row, given in its stored form, to the scrub's tally, or removes it if `is_gone` is set. */
-void store_tally_count(const struct store_tally *tally, struct cursor name, struct cursor value,
-                       bool is_gone);
+void store_tally_count_row(const struct store_scrub_tally *tally, struct cursor name,
+                           struct cursor value, bool is_gone);
 
 /* Writes or deletes one row, and returns LMDB's code. If `tally` is not NULL, it is corrected for
  * the change. */
 int store_row_write(MDB_txn *txn, MDB_dbi dbi, const struct store_row *row,
-                    const struct store_tally *tally);
+                    const struct store_scrub_tally *tally);
 /* decodes a stored row; borrows its bytes */
 struct store_row store_row_read(MDB_val name, MDB_val value);
 size_t store_row_size(const struct store_row *row); /* stored size of name and value */

@@ -14,7 +14,7 @@
 
 /* ---- State thread ---- */
 
-static struct cursor key_of(const void *rows, uint32_t number)
+static struct cursor row_key_at(const void *rows, uint32_t number)
 {
     const struct store_row *row = (const struct store_row *)rows + number;
 
@@ -26,10 +26,11 @@ static struct cursor key_of(const void *rows, uint32_t number)
 static int put_rows(const struct store_rows *r, MDB_txn *txn,
                     const struct store_checkpoint *checkpoint)
 {
-    const MDB_dbi dbi = checkpoint->is_staged ? r->staged : r->dbi;
-    const struct store_tally *tally = checkpoint->is_staged ? NULL : r->tally;
-    bool *is_latest = latest_find(checkpoint->rows, checkpoint->rows_count, key_of);
-    int rc = checkpoint->replaces_all ? store_staging_empty(r->env, txn, dbi, dbi) : 0;
+    const MDB_dbi dbi = checkpoint->is_staged ? r->staged_dbi : r->dbi;
+    const struct store_scrub_tally *tally = checkpoint->is_staged ? NULL : r->scrub_tally;
+    bool *is_latest =
+        latest_flag_last_per_key(checkpoint->rows, checkpoint->rows_count, row_key_at);
+    int rc = checkpoint->replaces_all_rows ? store_staging_delete_rows(r->env, txn, dbi, dbi) : 0;
 
     for (uint32_t i = 0; rc == 0 && i < checkpoint->rows_count; i++) {
         rc = is_latest[i] ? store_row_write(txn, dbi, &checkpoint->rows[i], tally) : 0;
@@ -83,9 +84,9 @@ static int write_checkpoint(const struct store_rows *r, const struct store_check
     if (rc != 0) {
         return rc;
     }
-    if (checkpoint->takes_staged) {
+    if (checkpoint->promotes_staged_rows) {
         rc = store_staging_swap(r->env, txn);
-        rc = rc ? rc : store_staging_empty(r->env, txn, r->staged, r->dbi);
+        rc = rc ? rc : store_staging_delete_rows(r->env, txn, r->staged_dbi, r->dbi);
     }
     if (rc == 0) {
         rc = put_rows(r, txn, checkpoint);
@@ -106,12 +107,12 @@ static int write_checkpoint(const struct store_rows *r, const struct store_check
     return store_env_end_txn(&txn, rc);
 }
 
-static int open_staged(struct store_rows *r, unsigned flags)
+static int open_staged_database(struct store_rows *r, unsigned flags)
 {
     MDB_dbi dbi;
     const int rc = store_env_open_database(r->env->mdb, STORE_NAME_STAGED, flags, &dbi);
 
-    r->staged = rc ? 0 : dbi;
+    r->staged_dbi = rc ? 0 : dbi;
     return rc;
 }
 
@@ -120,12 +121,12 @@ static int write_between_scrub_steps(struct store_rows *r,
                                      const struct store_checkpoint *checkpoint)
 {
     (void)pthread_mutex_lock(&r->scrub_mutex);
-    int rc = checkpoint->is_staged && !r->staged ? open_staged(r, MDB_CREATE) : 0;
+    int rc = checkpoint->is_staged && !r->staged_dbi ? open_staged_database(r, MDB_CREATE) : 0;
 
     rc = rc ? rc : write_checkpoint(r, checkpoint);
-    if (r->tally && !checkpoint->is_staged &&
-        (rc || checkpoint->replaces_all || checkpoint->takes_staged)) {
-        r->tally->is_void = true;
+    if (r->scrub_tally && !checkpoint->is_staged &&
+        (rc || checkpoint->replaces_all_rows || checkpoint->promotes_staged_rows)) {
+        r->scrub_tally->is_invalidated = true;
     }
     (void)pthread_mutex_unlock(&r->scrub_mutex);
     return rc;
@@ -134,26 +135,28 @@ static int write_between_scrub_steps(struct store_rows *r,
 /* Returns the most disk space that a checkpoint needs: its rows, and copies of the pages that they
  * change (at worst one page per row, or all pages). A snapshot copies no pages, because it drops
  * them. */
-static struct store_space_need need_of_checkpoint(const struct store_rows *r,
-                                                  const struct store_checkpoint *checkpoint)
+static struct store_space_need checkpoint_space_need(const struct store_rows *r,
+                                                     const struct store_checkpoint *checkpoint)
 {
-    const uint32_t page = r->env->page;
+    const uint32_t page = r->env->page_size;
     uint64_t pages = (uint64_t)checkpoint->rows_count * page;
-    uint64_t bytes = atomic_load(&r->bytes);
+    uint64_t bytes = atomic_load(&r->used_bytes);
     const bool is_snapshot =
-        checkpoint->replaces_all || checkpoint->is_staged || checkpoint->takes_staged;
+        checkpoint->replaces_all_rows || checkpoint->is_staged || checkpoint->promotes_staged_rows;
     const uint64_t copied = is_snapshot ? 0 : min_u64(pages, bytes);
-    const uint64_t freed = !is_snapshot ? copied
-                           : checkpoint->is_staged
-                               ? store_env_used_bytes(r->env, r->staged ? r->staged : r->dbi)
-                               : bytes;
+    const uint64_t freed =
+        !is_snapshot ? copied
+        : checkpoint->is_staged
+            ? store_env_used_bytes(r->env, r->staged_dbi ? r->staged_dbi : r->dbi)
+            : bytes;
     /* The list of free pages has eight bytes for each page. */
-    struct store_space_need need = {.bytes = (uint64_t)STORE_RESERVE_COMMIT_PAGES * page +
-                                             freed / page * 8,
-                                    .pages_bytes = copied};
+    struct store_space_need need = {
+        .contiguous_bytes = (uint64_t)STORE_RESERVE_COMMIT_PAGES * page + freed / page * 8,
+        .single_page_bytes = copied};
 
     if (checkpoint->is_staged && checkpoint->rows_count > 0) {
-        need.bytes *= 3; /* leaves the space to delete the staged rows, and for one more commit */
+        need.contiguous_bytes *=
+            3; /* leaves the space to delete the staged rows, and for one more commit */
     }
     store_need_add_record(checkpoint->summary.left, page, &need);
     for (uint32_t i = 0; i < checkpoint->rows_count; i++) {
@@ -172,38 +175,39 @@ static int run_checkpoint_job(void *arg, const void *job)
 {
     struct store_rows *r = arg;
     const struct store_checkpoint *checkpoint = job;
-    const struct store_space_need need = need_of_checkpoint(r, checkpoint);
+    const struct store_space_need need = checkpoint_space_need(r, checkpoint);
     bool news = false;
 
-    if (!store_reserve_covers(&r->reserve, &need, &news)) {
-        return -RD_EDISK_FULL; /* keep_space() runs next and reports it */
+    if (!store_reserve_ensure_space(&r->space_reserve, &need, &news)) {
+        return -RD_EDISK_FULL; /* refill_state_reserve() runs next and reports it */
     }
     int rc = write_between_scrub_steps(r, checkpoint);
-    atomic_store(&r->bytes, store_env_used_bytes(r->env, r->dbi));
+    atomic_store(&r->used_bytes, store_env_used_bytes(r->env, r->dbi));
     const char *what = rc == MDB_MAP_FULL
                            ? "the state does not fit into map_size; it stays in the log only"
                            : "the state cannot be written, raftd ends";
-    const int code = store_fault_check_commit(what, r->env->path, rc);
+    const int code = store_fault_exit_if_fatal(what, r->env->path, rc);
 
-    r->pool_bytes = max_u64(r->pool_bytes, need.bytes + need.pages_bytes);
+    r->dirty_pool_bytes =
+        max_u64(r->dirty_pool_bytes, need.contiguous_bytes + need.single_page_bytes);
     /* otherwise the next part reuses the pool */
     if (!checkpoint->is_staged || checkpoint->rows_count == 0) {
-        store_dirty_pages_free(r->env, r->pool_bytes);
-        r->pool_bytes = 0;
+        store_dirty_pages_free(r->env, r->dirty_pool_bytes);
+        r->dirty_pool_bytes = 0;
     }
     return code;
 }
 
 /* Refills the space reservation of state/, as the state thread's upkeep. While it is low, the free
  * space is measured first, so that the loop thread does not see a stale value when it recovers. */
-static uint32_t keep_space(void *arg, bool *news)
+static uint32_t refill_state_reserve(void *arg, bool *news)
 {
     struct store_rows *r = arg;
 
-    if (r->log_reserve && atomic_load(&r->reserve.low)) {
-        (void)store_reserve_measure_free(r->log_reserve);
+    if (r->log_space_reserve && atomic_load(&r->space_reserve.is_space_low)) {
+        (void)store_reserve_measure_free(r->log_space_reserve);
     }
-    return store_reserve_refill(&r->reserve, news);
+    return store_reserve_refill(&r->space_reserve, news);
 }
 
 /* ---- Loop thread ---- */
@@ -211,14 +215,14 @@ static uint32_t keep_space(void *arg, bool *news)
 int store_rows_init(struct store_rows *r, const struct store_env *env)
 {
     *r = (struct store_rows){.env = env, .scrub_mutex = PTHREAD_MUTEX_INITIALIZER};
-    store_reserve_init(&r->reserve, env);
+    store_reserve_init(&r->space_reserve, env);
     int rc = store_env_open_database(env->mdb, STORE_NAME_ROWS, MDB_CREATE, &r->dbi);
     if (rc != 0) {
         return store_fault_report("the state cannot be opened", env->path, rc);
     }
-    atomic_store(&r->bytes, store_env_used_bytes(env, r->dbi));
-    int code =
-        store_worker_init(&r->worker, "raftd-state", env->path, run_checkpoint_job, keep_space, r);
+    atomic_store(&r->used_bytes, store_env_used_bytes(env, r->dbi));
+    int code = store_worker_init(&r->worker, "raftd-state", env->path, run_checkpoint_job,
+                                 refill_state_reserve, r);
     if (code != 0) {
         log_error("store", "the state thread cannot be prepared", LOG_ERR(code));
     }
@@ -227,13 +231,14 @@ int store_rows_init(struct store_rows *r, const struct store_env *env)
 
 void store_rows_drop_staged(struct store_rows *r)
 {
-    const struct store_checkpoint none = {.is_staged = true, .replaces_all = true};
+    const struct store_checkpoint none = {.is_staged = true, .replaces_all_rows = true};
     MDB_txn *txn;
 
-    if (open_staged(r, 0) != 0 || mdb_txn_begin(r->env->mdb, NULL, MDB_RDONLY, &txn) != 0) {
+    if (open_staged_database(r, 0) != 0 ||
+        mdb_txn_begin(r->env->mdb, NULL, MDB_RDONLY, &txn) != 0) {
         return;
     }
-    const uint64_t bytes = store_env_bytes(txn, r->staged);
+    const uint64_t bytes = store_env_database_bytes(txn, r->staged_dbi);
     mdb_txn_abort(txn);
     if (bytes > 0 && run_checkpoint_job(r, &none) == 0) {
         log_notice("store", "deleted the rows of an incomplete snapshot", LOG_U64("bytes", bytes));
@@ -263,7 +268,7 @@ int store_rows_write_offline(const struct store_env *env, const struct store_che
     return rc ? store_fault_report("the state cannot be written", env->path, rc) : 0;
 }
 
-static int refuse(const struct store_rows *r, const char *why)
+static int refuse_corrupt_state(const struct store_rows *r, const char *why)
 {
     log_error("store", "the state cannot be read", LOG_STR("path", r->env->path),
               LOG_STR("reason", why));
@@ -283,7 +288,7 @@ int store_rows_read_applied(const struct store_rows *r, MDB_txn *txn, struct sto
         return store_fault_report("the state cannot be read", r->env->path, rc);
     }
     const char *why = store_record_get_applied(value.mv_data, value.mv_size, out);
-    return why ? refuse(r, why) : 0;
+    return why ? refuse_corrupt_state(r, why) : 0;
 }
 
 static int load_rows(const struct store_rows *r, MDB_txn *txn, store_row_cb *cb, void *arg)
@@ -292,7 +297,7 @@ static int load_rows(const struct store_rows *r, MDB_txn *txn, store_row_cb *cb,
     MDB_val key;
     MDB_val value;
     MDB_stat stat = {0};
-    struct store_mapped mapped = {0};
+    struct store_mapped_pages mapped = {0};
     uint64_t done = 0;
     int code = 0;
     int rc = mdb_stat(txn, r->dbi, &stat);
@@ -306,7 +311,7 @@ static int load_rows(const struct store_rows *r, MDB_txn *txn, store_row_cb *cb,
     while (code == 0 && (rc = mdb_cursor_get(cursor, &key, &value, MDB_NEXT)) == 0) {
         const struct store_row row = store_row_read(key, value);
 
-        store_mapped_add(&mapped, value);
+        store_mapped_track_value(&mapped, value);
         code = cb(arg, row.key, row.key_size, row.value, row.value_size);
         if (code == 0) {
             code = store_long_work_report("loading the state", "rows", ++done, stat.ms_entries);
@@ -321,7 +326,7 @@ static int load_rows(const struct store_rows *r, MDB_txn *txn, store_row_cb *cb,
 
 /* Checks that there are no rows, in a state without an `applied` record. Both are written in one
  * transaction, so rows without that record mean damage. */
-static int check_empty(const struct store_rows *r, MDB_txn *txn)
+static int check_has_no_rows(const struct store_rows *r, MDB_txn *txn)
 {
     MDB_stat stat;
     int rc = mdb_stat(txn, r->dbi, &stat);
@@ -329,7 +334,7 @@ static int check_empty(const struct store_rows *r, MDB_txn *txn)
     if (rc != 0) {
         return store_fault_report("the state cannot be read", r->env->path, rc);
     }
-    return stat.ms_entries ? refuse(r, "there are rows, but the mark is missing") : 0;
+    return stat.ms_entries ? refuse_corrupt_state(r, "there are rows, but the mark is missing") : 0;
 }
 
 int store_rows_load(const struct store_rows *r, store_row_cb *cb, void *arg,
@@ -344,7 +349,7 @@ int store_rows_load(const struct store_rows *r, store_row_cb *cb, void *arg,
     }
     int code = store_rows_read_applied(r, txn, out);
     if (code == 0) {
-        code = out->at.index ? load_rows(r, txn, cb, arg) : check_empty(r, txn);
+        code = out->last_entry.index ? load_rows(r, txn, cb, arg) : check_has_no_rows(r, txn);
     }
     mdb_txn_abort(txn);
     return code;

@@ -19,15 +19,17 @@
 struct store_rows {
     const struct store_env *env; /* state/ */
     MDB_dbi dbi;
-    MDB_dbi staged; /* staging.h; 0: there is no such database yet */
+    MDB_dbi staged_dbi; /* staging.h; 0: there is no such database yet */
     struct store_worker worker;
-    struct store_reserve reserve;
-    struct store_reserve *log_reserve;  /* has the free space that the node shows; may be NULL */
+    struct store_reserve space_reserve;
+    struct store_reserve
+        *log_space_reserve;             /* has the free space that the node shows; may be NULL */
     struct store_checkpoint checkpoint; /* being written */
-    _Atomic uint64_t bytes;             /* store_env_used_bytes(), as of the last result or later */
-    uint64_t pool_bytes;                /* for the next store_dirty_pages_free() */
+    _Atomic uint64_t used_bytes;        /* store_env_used_bytes(), as of the last result or later */
+    uint64_t dirty_pool_bytes;          /* for the next store_dirty_pages_free() */
     pthread_mutex_t scrub_mutex;        /* held for a checkpoint, or for a step of a scrub */
-    struct store_tally *tally; /* of the scrub under way, or NULL; guarded by `scrub_mutex` */
+    struct store_scrub_tally
+        *scrub_tally; /* of the scrub under way, or NULL; guarded by `scrub_mutex` */
 };
 
 /* Opens the database of rows, creating it if necessary, and prepares the state thread. Returns 0,
@@ -59,7 +61,7 @@ int store_rows_load(const struct store_rows *r, store_row_cb *cb, void *arg,
 /* Opens a snapshot, which reads all rows as they are now while checkpoints continue (snapshot.c).
  * Its read transaction keeps old pages in use, so each checkpoint makes the file grow. That growth
  * is limited. */
-struct store_snapshot *store_snapshot_of(const struct store_rows *rows,
-                                         struct store_applied *applied);
+struct store_snapshot *store_rows_open_snapshot(const struct store_rows *rows,
+                                                struct store_applied *applied);
 
 #endif

@@ -26,13 +26,13 @@ enum {
     FREE_SHARE = 4, /* the file takes at most a quarter of the free space */
 };
 
-struct paths {
+struct history_paths {
     struct buf dir, file, temporary;
 };
 
-static struct paths paths_in(const char *data_dir)
+static struct history_paths make_history_paths(const char *data_dir)
 {
-    struct paths p = {0};
+    struct history_paths p = {0};
 
     buf_printf(&p.dir, "%s/" STORE_ENV_LOG, data_dir);
     buf_printf(&p.file, "%s/history", buf_str(&p.dir));
@@ -40,7 +40,7 @@ static struct paths paths_in(const char *data_dir)
     return p;
 }
 
-static void paths_done(struct paths *p)
+static void paths_done(struct history_paths *p)
 {
     buf_done(&p->dir);
     buf_done(&p->file);
@@ -51,30 +51,30 @@ static void paths_done(struct paths *p)
 
 struct saved_history {
     struct store_worker worker;
-    struct paths paths;
+    struct history_paths paths;
     struct buf content;
-    size_t written;
+    size_t bytes_written;
 };
 
-static int write_pieces(struct saved_history *p, int fd)
+static int write_and_sync_pieces(struct saved_history *p, int fd)
 {
     uint64_t room = store_free_bytes(buf_str(&p->paths.dir)) / FREE_SHARE;
     size_t size = min_u64(p->content.size, room);
     mono_ms until = mono_now_ms() + WRITE_MS;
 
     do {
-        size_t left = size - p->written;
-        ssize_t done = write(fd, p->content.data + p->written, min_u64(left, PIECE_BYTES));
+        size_t left = size - p->bytes_written;
+        ssize_t done = write(fd, p->content.data + p->bytes_written, min_u64(left, PIECE_BYTES));
 
         if (done <= 0 || fsync(fd) != 0) {
             return done == 0 ? -ENOSPC : -errno;
         }
-        p->written += (size_t)done;
-    } while (p->written < size && mono_now_ms() < until);
+        p->bytes_written += (size_t)done;
+    } while (p->bytes_written < size && mono_now_ms() < until);
     return 0;
 }
 
-static int publish(struct paths *p)
+static int rename_into_place(struct history_paths *p)
 {
     if (rename(buf_str(&p->temporary), buf_str(&p->file)) != 0) {
         return -errno;
@@ -92,9 +92,9 @@ static int write_file(void *saved_history, const void *job)
     if (fd < 0) {
         return -errno;
     }
-    int code = write_pieces(p, fd);
+    int code = write_and_sync_pieces(p, fd);
     (void)close(fd);
-    code = code ? code : publish(&p->paths);
+    code = code ? code : rename_into_place(&p->paths);
     if (code) {
         (void)unlink(temporary);
     }
@@ -118,7 +118,7 @@ static bool write_in_thread(struct saved_history *p, int *code)
         mono_ms until = mono_now_ms() + WAIT_MS;
 
         store_worker_submit(w, p);
-        for (mono_ms now; !store_worker_take(w, code, &took_us);) {
+        for (mono_ms now; !store_worker_take_result(w, code, &took_us);) {
             now = mono_now_ms();
             if (now >= until) {
                 *code = -ETIMEDOUT;
@@ -136,16 +136,16 @@ void store_saved_history_write(const char *data_dir, struct buf *content)
     struct saved_history *p = mem_zalloc(sizeof *p);
     int code;
 
-    p->paths = paths_in(data_dir);
+    p->paths = make_history_paths(data_dir);
     p->content = *content;
     *content = (struct buf)BUF_INIT;
     bool has_ended = write_in_thread(p, &code);
     if (code) {
         log_warning("store", "the history of keys cannot be saved; raftd stops without it",
                     LOG_STR("path", data_dir), LOG_ERR(code));
-    } else if (p->written < p->content.size) {
+    } else if (p->bytes_written < p->content.size) {
         log_warning("store", "the disk is slow or nearly full: only the newest history is saved",
-                    LOG_STR("path", data_dir), LOG_U64("saved_bytes", p->written),
+                    LOG_STR("path", data_dir), LOG_U64("saved_bytes", p->bytes_written),
                     LOG_U64("bytes", p->content.size));
     }
     if (has_ended) {
@@ -168,7 +168,7 @@ static void read_up_to(int fd, size_t left, struct buf *out)
 
 bool store_saved_history_read(const char *data_dir, size_t size_max, struct buf *out)
 {
-    struct paths p = paths_in(data_dir);
+    struct history_paths p = make_history_paths(data_dir);
     int fd = open(buf_str(&p.file), O_RDONLY | FILE_FLAGS);
     struct stat st;
 
@@ -187,7 +187,7 @@ bool store_saved_history_read(const char *data_dir, size_t size_max, struct buf 
  * still correct or does not match the state. */
 void store_saved_history_remove(const char *data_dir)
 {
-    struct paths p = paths_in(data_dir);
+    struct history_paths p = make_history_paths(data_dir);
 
     (void)unlink(buf_str(&p.file));
     (void)unlink(buf_str(&p.temporary));

@@ -28,28 +28,29 @@ enum store_scrub_file { STORE_SCRUB_LOG, STORE_SCRUB_STATE, STORE_SCRUB_JOURNAL 
 struct store_scrub {
     const struct store_files *files;
     struct store_rows *rows;
-    const struct store_auditor *auditor;
-    raft_index last; /* later entries were written after the scrub began */
-    int journal_fd;  /* -1: there is no journal */
-    enum store_scrub_file file;
-    struct store_partial_check part; /* of the current file */
-    uint32_t failures;               /* steps in a row that have met damage or a read error */
-    uint32_t rereads;                /* of the current part, because it has a damaged entry */
-    struct store_bad_entry bad;      /* the last damaged entry so far */
-    struct store_tally tally;
+    const struct store_digest_checker *digest_checker;
+    raft_index last_index_to_check; /* later entries were written after the scrub began */
+    int journal_fd;                 /* -1: there is no journal */
+    enum store_scrub_file current_file;
+    struct store_partial_check partial_check; /* of the current file */
+    uint32_t consecutive_failures;         /* steps in a row that have met damage or a read error */
+    uint32_t rereads;                      /* of the current part, because it has a damaged entry */
+    struct store_bad_entry last_bad_entry; /* the last damaged entry so far */
+    struct store_scrub_tally row_tally;
     /* Of the current step: */
-    struct store_log_walk walk;
-    struct store_bad_entry suspect; /* becomes `bad` if each reread finds a damaged entry */
-    bool has_database;
+    struct store_log_walk log_walk;
+    struct store_bad_entry
+        suspect_entry; /* becomes `last_bad_entry` if each reread finds a damaged entry */
+    bool has_seen_database;
     struct store_applied applied; /* without its membership */
 };
 
 void store_scrub_init(struct store_scrub *s, const struct store_files *files, int journal_fd,
-                      struct store_rows *rows, const struct store_auditor *auditor,
+                      struct store_rows *rows, const struct store_digest_checker *auditor,
                       raft_index last);
 /* Runs one step of the scrub. Returns true if the scrub is over and `out` has its result; see
  * store_scrub_step(). */
-bool store_scrub_run(struct store_scrub *s, struct store_finding *out);
+bool store_scrub_run_step(struct store_scrub *s, struct store_finding *out);
 void store_scrub_done(struct store_scrub *s); /* call it after the state thread has ended */
 
 #endif

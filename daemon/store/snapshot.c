@@ -17,9 +17,9 @@ struct store_snapshot {
     const struct store_rows *rows;
     MDB_txn *txn;
     MDB_cursor *cursor;
-    struct store_mapped mapped;
-    uint64_t pages_at_open; /* pages of the file */
-    uint64_t pages_more;    /* pages by which it may grow */
+    struct store_mapped_pages mapped_pages;
+    uint64_t pages_at_open;    /* pages of the file */
+    uint64_t growth_pages_max; /* pages by which it may grow */
 };
 
 static uint64_t file_pages(const struct store_snapshot *s)
@@ -29,10 +29,10 @@ static uint64_t file_pages(const struct store_snapshot *s)
     return mdb_env_info(s->rows->env->mdb, &info) == 0 ? info.me_last_pgno : 0;
 }
 
-static uint64_t growth_allowed(const struct store_snapshot *s)
+static uint64_t allowed_growth_pages(const struct store_snapshot *s)
 {
     MDB_stat stat;
-    uint64_t bytes = GROWTH_TIMES * store_env_bytes(s->txn, s->rows->dbi);
+    uint64_t bytes = GROWTH_TIMES * store_env_database_bytes(s->txn, s->rows->dbi);
 
     if (mdb_stat(s->txn, s->rows->dbi, &stat) != 0) {
         return 0;
@@ -40,8 +40,8 @@ static uint64_t growth_allowed(const struct store_snapshot *s)
     return max_u64(bytes, GROWTH_MIN_BYTES) / stat.ms_psize;
 }
 
-struct store_snapshot *store_snapshot_of(const struct store_rows *rows,
-                                         struct store_applied *applied)
+struct store_snapshot *store_rows_open_snapshot(const struct store_rows *rows,
+                                                struct store_applied *applied)
 {
     struct store_snapshot *s = mem_zalloc(sizeof *s);
 
@@ -51,9 +51,10 @@ struct store_snapshot *store_snapshot_of(const struct store_rows *rows,
     rc = rc ? rc : mdb_cursor_open(s->txn, rows->dbi, &s->cursor);
     if (rc != 0) {
         (void)store_fault_report_running("the state cannot be read", rows->env->path, rc);
-    } else if (store_rows_read_applied(rows, s->txn, applied) == 0 && applied->at.index != 0) {
+    } else if (store_rows_read_applied(rows, s->txn, applied) == 0 &&
+               applied->last_entry.index != 0) {
         s->pages_at_open = file_pages(s);
-        s->pages_more = growth_allowed(s);
+        s->growth_pages_max = allowed_growth_pages(s);
         return s;
     }
     store_snapshot_close(s);
@@ -65,7 +66,7 @@ int store_snapshot_next(struct store_snapshot *s, struct store_row *out)
     MDB_val key;
     MDB_val value;
 
-    if (file_pages(s) > s->pages_at_open + s->pages_more) {
+    if (file_pages(s) > s->pages_at_open + s->growth_pages_max) {
         return -RD_ENOT_READY;
     }
     int rc = mdb_cursor_get(s->cursor, &key, &value, MDB_NEXT);
@@ -75,7 +76,7 @@ int store_snapshot_next(struct store_snapshot *s, struct store_row *out)
     if (rc != 0) {
         return store_fault_report_running("the state cannot be read", s->rows->env->path, rc);
     }
-    store_mapped_add(&s->mapped, value);
+    store_mapped_track_value(&s->mapped_pages, value);
     *out = store_row_read(key, value);
     return 1;
 }

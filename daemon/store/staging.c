@@ -14,7 +14,7 @@ struct database_record {
     uint8_t record[DATABASE_SIZE];
 };
 
-static int get_database(const struct store_env *env, MDB_txn *txn, struct database_record *d)
+static int get_database_record(const struct store_env *env, MDB_txn *txn, struct database_record *d)
 {
     MDB_val value;
     const int rc = store_env_get(env, txn, d->name, &value);
@@ -26,7 +26,7 @@ static int get_database(const struct store_env *env, MDB_txn *txn, struct databa
     return 0;
 }
 
-static int put_database(MDB_cursor *named, char *name, uint8_t record[DATABASE_SIZE])
+static int put_database_record(MDB_cursor *named, char *name, uint8_t record[DATABASE_SIZE])
 {
     return mdb_cursor_put(named, &(MDB_val){strlen(name), name}, &(MDB_val){DATABASE_SIZE, record},
                           NODE_DATABASE);
@@ -39,15 +39,15 @@ int store_staging_swap(const struct store_env *env, MDB_txn *txn)
 {
     struct database_record rows = {.name = STORE_NAME_ROWS}, staged = {.name = STORE_NAME_STAGED};
     MDB_cursor *named;
-    int rc = get_database(env, txn, &rows);
+    int rc = get_database_record(env, txn, &rows);
 
-    rc = rc ? rc : get_database(env, txn, &staged);
-    rc = rc ? rc : mdb_cursor_open(txn, env->named, &named);
+    rc = rc ? rc : get_database_record(env, txn, &staged);
+    rc = rc ? rc : mdb_cursor_open(txn, env->named_records_dbi, &named);
     if (rc != 0) {
         return rc;
     }
-    rc = put_database(named, rows.name, staged.record);
-    rc = rc ? rc : put_database(named, staged.name, rows.record);
+    rc = put_database_record(named, rows.name, staged.record);
+    rc = rc ? rc : put_database_record(named, staged.name, rows.record);
     mdb_cursor_close(named);
     return rc;
 }
@@ -56,7 +56,7 @@ int store_staging_swap(const struct store_env *env, MDB_txn *txn)
  * transaction, because only that shows which pages to unmap. */
 static int delete_large_values(MDB_txn *txn, MDB_dbi dbi, MDB_cursor *reader)
 {
-    struct store_mapped mapped = {0};
+    struct store_mapped_pages mapped = {0};
     MDB_cursor *cursor;
     MDB_stat stat;
     MDB_val key, value;
@@ -67,7 +67,7 @@ static int delete_large_values(MDB_txn *txn, MDB_dbi dbi, MDB_cursor *reader)
     }
     while (rc == 0 && (rc = mdb_stat(txn, dbi, &stat)) == 0 && stat.ms_overflow_pages > 0) {
         if (mdb_cursor_get(reader, &key, &value, MDB_NEXT) == 0) {
-            store_mapped_add(&mapped, value);
+            store_mapped_track_value(&mapped, value);
         }
         rc = mdb_cursor_get(cursor, &key, &value, MDB_FIRST);
         rc = rc ? rc : mdb_cursor_del(cursor, 0);
@@ -78,7 +78,8 @@ static int delete_large_values(MDB_txn *txn, MDB_dbi dbi, MDB_cursor *reader)
 
 /* Deletes the large values first, because with them mdb_drop() would map most of the file. Without
  * them it reads only the branch pages. */
-int store_staging_empty(const struct store_env *env, MDB_txn *txn, MDB_dbi dbi, MDB_dbi committed)
+int store_staging_delete_rows(const struct store_env *env, MDB_txn *txn, MDB_dbi dbi,
+                              MDB_dbi committed)
 {
     MDB_txn *reading;
     MDB_cursor *reader;

@@ -8,7 +8,7 @@
 
 void store_latency_add(struct store_latency *l, uint64_t us)
 {
-    l->us[l->next] = (uint32_t)min_u64(us, UINT32_MAX);
+    l->samples_us[l->next] = (uint32_t)min_u64(us, UINT32_MAX);
     l->next = (l->next + 1) % STORE_LATENCY_KEPT;
     if (l->count < STORE_LATENCY_KEPT) {
         l->count++;
@@ -33,7 +33,7 @@ uint32_t store_latency_percentile(const struct store_latency *l, uint32_t percen
     if (l->count == 0) {
         return 0;
     }
-    memcpy(sorted, l->us, l->count * sizeof sorted[0]);
+    memcpy(sorted, l->samples_us, l->count * sizeof sorted[0]);
     qsort(sorted, l->count, sizeof sorted[0], compare_u32);
     return sorted[(l->count * percent + 99) / 100 - 1];
 }

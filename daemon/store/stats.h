@@ -7,7 +7,7 @@
 enum { STORE_LATENCY_KEPT = 1000 };
 
 struct store_latency { /* of the last commits; all zero: empty */
-    uint32_t us[STORE_LATENCY_KEPT];
+    uint32_t samples_us[STORE_LATENCY_KEPT];
     uint32_t count; /* in use */
     uint32_t next;  /* position of the oldest when all are in use */
 };

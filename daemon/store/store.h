@@ -31,24 +31,25 @@ struct store_config {
 enum { STORE_VERSION_SIZE = 33 }; /* NUL included */
 
 struct store_info { /* what store_open() found or created */
-    struct uuid store;
+    struct uuid store_id;
     uint64_t incarnation; /* counts the starts of this store, this one included; durable */
     struct uuid cluster;  /* not set: the node is in no cluster */
     raft_term term;
     raft_id vote;
     uint32_t loyal_ms; /* see raft_save */
-    struct raft_point
-        base; /* the log begins after it; index 0 if it was never trimmed. Owned by the store */
-    raft_index first;                 /* of the log; 0: empty */
-    raft_index last;                  /* the index of base if the log is empty */
-    bool created;                     /* the store is new */
-    uint32_t format;                  /* of the directory */
-    char used_by[STORE_VERSION_SIZE]; /* the version of raftd that started before; "": unknown */
+    struct raft_log_point
+        log_base; /* the log begins after it; index 0 if it was never trimmed. Owned by the store */
+    raft_index first_index; /* of the log; 0: empty */
+    raft_index last_index;  /* the index of base if the log is empty */
+    bool is_new_store;      /* the store is new */
+    uint32_t format;        /* of the directory */
+    char last_raftd_version
+        [STORE_VERSION_SIZE]; /* the version of raftd that started before; "": unknown */
 };
 
-struct store_progress { /* progress of long work: reading and verifying a directory */
-    const char *what;   /* "verifying the log" */
-    const char *unit;   /* "entries" */
+struct store_progress {   /* progress of long work: reading and verifying a directory */
+    const char *activity; /* "verifying the log" */
+    const char *unit;     /* "entries" */
     uint64_t done, total;
 };
 /* Sets the process-wide callback for the progress of long work, or none if `cb` is NULL. Call this
@@ -56,7 +57,7 @@ struct store_progress { /* progress of long work: reading and verifying a direct
  * code. A negative code stops the work at once, and the function that did the work returns it
  * without logging. */
 typedef int store_progress_cb(void *arg, const struct store_progress *step);
-void store_set_progress(store_progress_cb *cb, void *arg);
+void store_set_progress_callback(store_progress_cb *cb, void *arg);
 
 /* Opens, locks and identifies the directory. A missing or empty directory becomes a new store
  * with a random store id (0700, synced). After one log line that says what is wrong and what to
@@ -77,11 +78,11 @@ int store_open(const struct store_config *config, struct store **out, struct sto
  * contains it. The log then durably begins after `applied`, and `info` says so. Discard what cb
  * made of the entries, and begin again. */
 typedef int store_entry_cb(void *arg, const struct raft_entry *entry);
-int store_verify(struct store *s, const struct raft_point *applied, store_entry_cb *cb, void *arg,
-                 struct store_info *info);
+int store_verify_log(struct store *s, const struct raft_log_point *applied, store_entry_cb *cb,
+                     void *arg, struct store_info *info);
 
 /* Opens the journal and starts the threads. Whenever store_event_fd() is readable, call
- * store_completed(), even if no batch is in flight. */
+ * store_take_completed_batch(), even if no batch is in flight. */
 int store_start(struct store *s);
 /* Finishes the batch in flight, writes everything to LMDB and joins the threads. If the disk does
  * not answer for 5 s, the process ends with one log line and status 81. */
@@ -95,17 +96,19 @@ void store_save_history_at_close(struct store *s, struct buf *history);
 bool store_read_history(const struct store *s, size_t size_max, struct buf *out);
 void store_remove_history(const struct store *s);
 
-/* One group commit. A crash may undo a `base` without `reset`: then the log begins earlier. */
+/* One group commit. A crash may undo a `base` without `clears_log`: then the log begins earlier. */
 struct store_batch {
-    uint64_t seq;  /* counts up from 1; returned when the batch completes */
-    bool hard_set; /* save cluster, term and vote */
+    uint64_t seq;        /* counts up from 1; returned when the batch completes */
+    bool has_hard_state; /* save cluster, term and vote */
     struct uuid cluster;
-    raft_term term;                /* never below the saved term */
-    raft_id vote;                  /* 0: no vote in this term */
-    uint32_t loyal_ms;             /* see raft_save */
-    const struct raft_point *base; /* first delete the entries up to this point; NULL for no trim */
-    bool reset;                    /* with base: delete all other entries, too */
-    raft_index first; /* index of entries[0]; old entries from there on are cut. 0: no entries */
+    raft_term term;    /* never below the saved term */
+    raft_id vote;      /* 0: no vote in this term */
+    uint32_t loyal_ms; /* see raft_save */
+    const struct raft_log_point
+        *trim_to;    /* first delete the entries up to this point; NULL for no trim */
+    bool clears_log; /* with base: delete all other entries, too */
+    raft_index
+        first_index; /* index of entries[0]; old entries from there on are cut. 0: no entries */
     const struct raft_entry *entries; /* contiguous indexes */
     uint32_t entries_count;
 };
@@ -121,19 +124,19 @@ void store_submit(struct store *s, const struct store_batch *batch);
  * Returns 0, or -RD_EMAP_FULL (logged) if the map is full. Completed batches then stay durable, but
  * nothing that depends on the batch in flight may be sent, and the process must end with that code.
  * Any other failure has already ended the process. */
-int store_completed(struct store *s, uint64_t *seq);
+int store_take_completed_batch(struct store *s, uint64_t *seq);
 /* Returns whether the data files still had their names after the sync of the batch that has just
  * completed. With STORE_LOST, the next start would not find that batch. Valid until the next
  * store_submit(). */
-const struct store_finding *store_batch_finding(const struct store *s);
+const struct store_finding *store_batch_file_check(const struct store *s);
 
 /* ---- The rows of the state, written later than the log ---- */
 
-struct store_applied {    /* the log position that the rows reflect */
-    struct raft_point at; /* index 0: nothing was applied and there are no rows */
+struct store_applied {                /* the log position that the rows reflect */
+    struct raft_log_point last_entry; /* index 0: nothing was applied and there are no rows */
     uint64_t revision;
-    uint64_t digest; /* of all rows */
-    bool installed;  /* the rows came as a snapshot, so the log may end earlier */
+    uint64_t digest;       /* of all rows */
+    bool is_from_snapshot; /* the rows came as a snapshot, so the log may end earlier */
 };
 
 /* Passes every row of the state to cb (borrowed), and gives the caller a reference to their applied
@@ -155,18 +158,18 @@ struct store_row {
 
 /* Returns the disk format that the rows of a state at this feature level need. Format 3 is skipped,
  * because it belongs to log/. */
-static inline uint32_t store_format_for(unsigned level)
+static inline uint32_t store_format_for_level(unsigned level)
 {
     return level < 3 ? level : level + 1;
 }
 
 struct store_checkpoint {
-    uint32_t format;   /* the format that the rows need, from store_format_for() */
-    bool replaces_all; /* these are all rows: delete the old ones */
-    /* The rows are a part of a snapshot. They and `replaces_all` change only the staged rows, which
-     * a restart deletes, and the other fields are not used. */
+    uint32_t format;        /* the format that the rows need, from store_format_for_level() */
+    bool replaces_all_rows; /* these are all rows: delete the old ones */
+    /* The rows are a part of a snapshot. They and `replaces_all_rows` change only the staged rows,
+     * which a restart deletes, and the other fields are not used. */
     bool is_staged;
-    bool takes_staged; /* first, the staged rows replace the old ones */
+    bool promotes_staged_rows; /* first, the staged rows replace the old ones */
     const struct store_row *rows;
     uint32_t rows_count;
     struct store_applied applied; /* the log must durably have every entry up to this position */
@@ -182,7 +185,7 @@ int store_state_event_fd(const struct store *s);
 /* Returns true if the submitted checkpoint has completed since the last call. `code` is then 0, or
  * says why nothing was written: -RD_EMAP_FULL (logged) or -RD_EDISK_FULL. Any other failure has
  * ended the process. */
-bool store_state_completed(struct store *s, int *code);
+bool store_state_take_result(struct store *s, int *code);
 
 /* ---- Snapshots of the rows. Any thread may use one, but only one thread at a time ---- */
 
@@ -210,17 +213,18 @@ uint32_t store_load_entries(void *arg, raft_index first, uint32_t count_max, uin
  * store_start(). */
 struct store_finding store_check_files(struct store *s);
 
-struct store_auditor { /* checks rows against their digest. Any thread may call it, one at a time */
+struct
+    store_digest_checker { /* checks rows against their digest. Any thread may call it, one at a time */
     void *(*open)(void);
     /* removes the row again if it is `deleted` */
-    void (*count)(void *audit, const struct store_row *row);
-    bool (*matches)(void *audit, const struct store_applied *applied);
+    void (*count_row)(void *audit, const struct store_row *row);
+    bool (*matches_digest)(void *audit, const struct store_applied *applied);
     void (*close)(void *audit);
 };
 
 /* Prepares a scrub, which reads and verifies all data files (scrub.h). Call it on the loop thread,
  * after any earlier scrub is over. */
-void store_scrub_begin(struct store *s, const struct store_auditor *auditor);
+void store_scrub_begin(struct store *s, const struct store_digest_checker *auditor);
 /* Scrubs the next part of the files. Returns true if the scrub is over and `out` has its result.
  * False with STORE_UNCHECKED means that a read has failed and the next step repeats it, so give the
  * disk some time. */
@@ -229,7 +233,7 @@ bool store_scrub_step(struct store *s, struct store_finding *out);
 struct store_bad_entry {
     raft_index index; /* 0: none */
     const char *why;
-    raft_index applied; /* the state on disk contains the entries up to this one */
+    raft_index applied_index; /* the state on disk contains the entries up to this one */
 };
 
 /* Returns the index of the last damaged log entry that the state on disk contains, after logging a
@@ -240,18 +244,19 @@ raft_index store_scrub_entry_to_drop(struct store *s);
 /* ---- Space on the file system ---- */
 
 struct store_space {
-    bool low; /* one of the two environments could reserve no more space; it is tried again */
-    const char *path;                /* of that environment, or of log/ */
-    uint64_t free_bytes;             /* of the file system at the last attempt */
-    uint64_t log_bytes, state_bytes; /* reserved ahead, beyond what each uses */
+    bool is_low; /* one of the two environments could reserve no more space; it is tried again */
+    const char *path;                                  /* of that environment, or of log/ */
+    uint64_t free_bytes;                               /* of the file system at the last attempt */
+    uint64_t log_reserved_bytes, state_reserved_bytes; /* reserved ahead, beyond what each uses */
     /* the part of log_bytes that is kept for the time in which the disk is low */
-    uint64_t log_kept_bytes;
-    uint64_t log_tail_bytes; /* of the records that only the journal has */
-    uint64_t wanted_bytes;   /* the target for each of the two */
+    uint64_t log_emergency_bytes;
+    uint64_t journal_only_bytes;   /* of the records that only the journal has */
+    uint64_t wanted_reserve_bytes; /* the target for each of the two */
 };
 
 /* Gets the state of the disk space reservations. It makes no system call, so it can be called in
- * every turn. When `low` changes, store_event_fd() or store_state_event_fd() becomes readable. */
+ * every turn. When `is_low` changes, store_event_fd() or store_state_event_fd() becomes
+ * readable. */
 void store_space_get(const struct store *s, struct store_space *out);
 
 struct store_stats {
@@ -271,6 +276,6 @@ uint64_t store_log_bytes(struct store *s); /* as in the stats; cheap enough for 
 raft_id store_node_id(const char *data_dir, bool *is_used);
 /* Returns true if node `id` has already run as a member with this data directory. It forks, so call
  * it before there is a second thread. */
-bool store_has_run(const char *data_dir, raft_id id);
+bool store_has_run_as_member(const char *data_dir, raft_id id);
 
 #endif

@@ -14,7 +14,7 @@
 
 enum { TEXT_SIZE = 64 };
 
-raft_id store_unfinished_node(const struct store_dir *dir, const char *what)
+raft_id store_unfinished_read_node_id(const struct store_dir *dir, const char *what)
 {
     char text[TEXT_SIZE];
     size_t what_size = strlen(what);
@@ -42,7 +42,7 @@ static int sync_after_change(const struct store_dir *dir, int error)
     return error ? store_fault_report("the data directory cannot be changed", dir->path, error) : 0;
 }
 
-int store_unfinished_begin(const struct store_dir *dir, const char *what, raft_id node)
+int store_unfinished_set_flag(const struct store_dir *dir, const char *what, raft_id node)
 {
     char text[TEXT_SIZE];
 
@@ -58,7 +58,7 @@ int store_unfinished_begin(const struct store_dir *dir, const char *what, raft_i
     return sync_after_change(dir, 0);
 }
 
-int store_unfinished_end(const struct store_dir *dir)
+int store_unfinished_clear_flag(const struct store_dir *dir)
 {
     return sync_after_change(dir, unlinkat(dir->fd, STORE_UNFINISHED_NAME, 0) == 0 ? 0 : errno);
 }
@@ -75,7 +75,7 @@ static int remove_files(DIR *stream)
     return 0;
 }
 
-static int remove_all(const struct store_dir *dir, const char *name)
+static int remove_dir_and_files(const struct store_dir *dir, const char *name)
 {
     int fd = openat(dir->fd, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     DIR *stream = fd < 0 ? NULL : fdopendir(fd);
@@ -95,5 +95,5 @@ static int remove_all(const struct store_dir *dir, const char *name)
 
 int store_unfinished_remove_env(const struct store_dir *dir, const char *name)
 {
-    return sync_after_change(dir, remove_all(dir, name));
+    return sync_after_change(dir, remove_dir_and_files(dir, name));
 }

@@ -15,12 +15,12 @@
 
 /* Returns the node id for which the command `what` was interrupted in this directory, or 0 if it
  * was not. */
-raft_id store_unfinished_node(const struct store_dir *dir, const char *what);
+raft_id store_unfinished_read_node_id(const struct store_dir *dir, const char *what);
 
-/* These durably create and remove the UNFINISHED link. store_unfinished_begin() replaces an older
- * one. */
-int store_unfinished_begin(const struct store_dir *dir, const char *what, raft_id node);
-int store_unfinished_end(const struct store_dir *dir);
+/* These durably create and remove the UNFINISHED link. store_unfinished_set_flag() replaces an
+ * older one. */
+int store_unfinished_set_flag(const struct store_dir *dir, const char *what, raft_id node);
+int store_unfinished_clear_flag(const struct store_dir *dir);
 
 /* Removes the directory of an environment with all its files. A missing one is no error. */
 int store_unfinished_remove_env(const struct store_dir *dir, const char *name);

@@ -10,25 +10,25 @@
 #include "store/reserve.h"
 #include "store/worker.h"
 
-struct store_presence;
+struct store_file_presence;
 
 struct store_commit {               /* parts that are all zeros are not written */
     struct store_batch tail, batch; /* in this order */
-    struct store_position position;
+    struct store_journal_position journal_position;
     struct store_identity identity;
     /* if set, the log thread checks the files' names after the commit */
-    struct store_presence *presence;
+    struct store_file_presence *files_to_check;
 };
 
 struct store_writer {
     const struct store_env *env;
     MDB_dbi dbi;
     struct store_worker worker;
-    struct store_reserve reserve;
+    struct store_reserve space_reserve;
     struct store_commit commit; /* being written */
-    bool needs_reserve;         /* since the last commit, the reserve has not been filled up */
+    bool needs_reserve_refill;  /* since the last commit, the reserve has not been filled up */
     _Atomic uint64_t available_bytes;
-    _Atomic uint64_t bytes; /* store_env_used_bytes(), as of the last result or later */
+    _Atomic uint64_t used_bytes; /* store_env_used_bytes(), as of the last result or later */
 };
 
 int store_writer_init(struct store_writer *w, const struct store_env *env,
@@ -41,8 +41,8 @@ int store_writer_write_now(struct store_writer *w,
 bool store_writer_reserve_now(struct store_writer *w);         /* false: the reserve is low */
 
 /* Writes the parts of `commit` within the caller's transaction. Returns LMDB's code. */
-int store_writer_put(const struct store_env *env, MDB_txn *txn, MDB_dbi dbi,
-                     const struct store_commit *commit);
+int store_writer_put_commit(const struct store_env *env, MDB_txn *txn, MDB_dbi dbi,
+                            const struct store_commit *commit);
 /* Writes a commit on the calling thread, for commands on a directory that no raftd uses. Returns 0,
  * or a negative code after logging the error. */
 int store_writer_write_offline(const struct store_env *env, MDB_dbi dbi,
@@ -54,10 +54,10 @@ int store_writer_write_offline(const struct store_env *env, MDB_dbi dbi,
 void store_writer_submit(struct store_writer *w, const struct store_commit *commit);
 
 /* Adds the disk space for the batch's entries to `need`. */
-void store_writer_add_need(const struct store_writer *w, const struct store_batch *batch,
-                           struct store_space_need *need);
+void store_writer_add_space_need(const struct store_writer *w, const struct store_batch *batch,
+                                 struct store_space_need *need);
 /* Returns the reserved bytes available for new entries (store_reserve_available()), as of the last
  * result or later. */
-uint64_t store_writer_available(const struct store_writer *w);
+uint64_t store_writer_available_bytes(const struct store_writer *w);
 
 #endif

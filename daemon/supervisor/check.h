@@ -14,17 +14,18 @@ struct check {
     struct subprocess checker;
     uint64_t
         notified_starts; /* starts of the program that the checker knows of; 0 while it is idle */
-    struct checker_report last; /* a standby's last result; `began` is 0 before the first */
+    struct checker_report last_report; /* a standby's last result; `began` is 0 before the first */
     struct checker_report failed_move_check; /* the last failed run for a planned move */
-    mono_ms failed_move_until;               /* until this time, that run overrides `last` */
+    mono_ms failed_move_valid_until;         /* until this time, that run overrides `last_report` */
     mono_ms started_at; /* when the checker, or the checks of a holder, started */
-    uint64_t restarts;  /* the context's `restarts` when a checker was last notified */
-    uint64_t asked,
-        consulted;    /* the last consultation that --ready was asked for, and that it answered */
-    mono_ms asked_at; /* 0 if the current checker was not asked */
-    bool was_drained; /* at the last evaluation of a standby's fitness */
-    bool is_due;      /* a new checker has to start */
-    bool is_outdated; /* the checker predates a reload or an undrain, and is ending */
+    uint64_t
+        seen_restart_count; /* the context's `seen_restart_count` when a checker was last notified */
+    uint64_t requested_consultation,
+        answered_consultation; /* the last consultation that --ready was asked for, and that it answered */
+    mono_ms retest_requested_at; /* 0 if the current checker was not asked */
+    bool was_drained;            /* at the last evaluation of a standby's fitness */
+    bool needs_new_checker;      /* a new checker has to start */
+    bool is_checker_outdated;    /* the checker predates a reload or an undrain, and is ending */
 };
 
 /* Returns true if the lock follows the leader: it has neither a program nor units, and its check is

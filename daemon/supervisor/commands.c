@@ -34,8 +34,8 @@ enum {
 /* Returns true if CMD is a service, which has to stay in the foreground, and false for a job. */
 static bool runs_service(const struct invocation *inv, const struct claim_kind *kind)
 {
-    return inv->set[OPT_APPLICATION] || inv->set[OPT_LOCK_FILE] || inv->addresses.count ||
-           inv->set[OPT_ATTACH] || (inv->set[OPT_CHECK] && kind == &claim_of_lock);
+    return inv->given[OPT_APPLICATION] || inv->given[OPT_LOCK_FILE] || inv->addresses.count ||
+           inv->given[OPT_ATTACH] || (inv->given[OPT_CHECK] && kind == &claim_of_lock);
 }
 
 /* Builds the loop's plan from the options. A `wait_ms` of 0 means a single attempt, for which raftd
@@ -47,9 +47,9 @@ static struct loop_plan build_plan(const struct ctl *ctl, const struct invocatio
 
     return (struct loop_plan){
         .ctl = ctl,
-        .inv = inv,
+        .invocation = inv,
         .is_job = !runs_service(inv, kind),
-        .settings = {.kind = kind,
+        .settings = {.claim_kind = kind,
                      .ttl_ms = options_number(inv, OPT_TTL, TTL_MS_DEFAULT),
                      .grace_ms = options_number(inv, OPT_GRACE, grace_ms),
                      .planned_grace_ms = options_number(inv, OPT_GRACE, ADMIN_GRACE_DEFAULT_MS),
@@ -57,10 +57,10 @@ static struct loop_plan build_plan(const struct ctl *ctl, const struct invocatio
                      .tries_once = wait_ms == 0}};
 }
 
-static int result_of(int code, struct ctl_error *e)
+static int to_command_result(int code, struct ctl_error *e)
 {
-    if (code < 0 && e->status == 0) {
-        e->status = SUPERVISOR_FAILED;
+    if (code < 0 && e->exit_status == 0) {
+        e->exit_status = SUPERVISOR_FAILED;
     }
     return code < 0 ? e->code : code;
 }
@@ -75,18 +75,18 @@ static int suppress_usage(int code, struct ctl_error *e)
 
 /* Validates --name, and fills `out` with the name and a hash of the command. The name is copied,
  * because exec-keeper overwrites its command line. */
-static int describe_exec(const struct invocation *inv, struct exec_identity *out,
-                         struct ctl_error *e)
+static int fill_exec_identity(const struct invocation *inv, struct exec_identity *out,
+                              struct ctl_error *e)
 {
     const char *name = inv->text[OPT_APPLICATION];
 
-    if (name && !application_is_name(name, strlen(name))) {
+    if (name && !application_name_is_valid(name, strlen(name))) {
         return ctl_fail(e, -RD_EINVALID, "--name '%.300s' is not valid: " APPLICATION_NAME_RULE,
                         name);
     }
     out->name = name ? blob_copy(name, strlen(name)) : NULL;
-    for (char *const *word = inv->rest; *word; word++) {
-        out->command = crc32c(out->command, *word, strlen(*word) + 1);
+    for (char *const *word = inv->program_argv; *word; word++) {
+        out->command_hash = crc32c(out->command_hash, *word, strlen(*word) + 1);
     }
     return 0;
 }
@@ -97,28 +97,28 @@ int exec_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
                                        options_number(inv, OPT_WAIT_TIMEOUT, UINT64_MAX));
     struct check check;
 
-    ctl_never_block();
+    ctl_set_stderr_nonblocking();
     int code = check_open(&check, CHECKER_OF_HOLDER, inv, e);
-    code = code ? code : describe_exec(inv, &plan.exec, e);
-    code = code ? code : unsupervised_check(inv, !plan.is_job, e);
-    if (code == 0 && inv->set[OPT_DRY_RUN]) {
-        code = ctl->json ? ctl_print_json(json_pack("{sb}", "valid", 1), e)
-                         : ctl_printf(e, "the command line is valid\n");
+    code = code ? code : fill_exec_identity(inv, &plan.exec, e);
+    code = code ? code : unsupervised_check_command(inv, !plan.is_job, e);
+    if (code == 0 && inv->given[OPT_DRY_RUN]) {
+        code = ctl->prints_json ? ctl_print_json(json_pack("{sb}", "valid", 1), e)
+                                : ctl_printf(e, "the command line is valid\n");
     } else if (code == 0) {
         warnings_print_at_start(inv);
-        loop_plan_add(&plan, inv->set[OPT_CHECK] ? &check.resource : NULL);
+        loop_plan_add_resource(&plan, inv->given[OPT_CHECK] ? &check.resource : NULL);
         code = loop_run(&plan, e);
     }
     blob_unref(plan.exec.name);
-    return result_of(suppress_usage(code, e), e);
+    return to_command_result(suppress_usage(code, e), e);
 }
 
-struct blob *lock_value(const struct invocation *inv, const char *value)
+struct blob *lock_make_value_blob(const struct invocation *inv, const char *value)
 {
     char host[HOST_NAME_MAX + 1] = "";
 
     (void)gethostname(host, sizeof host);
-    if (inv->set[OPT_VALUE]) {
+    if (inv->given[OPT_VALUE]) {
         value = inv->text[OPT_VALUE];
     } else if (!value) {
         value = host;
@@ -130,8 +130,8 @@ struct blob *lock_value(const struct invocation *inv, const char *value)
  * reference to the lock's value. */
 static int supervise_lock(struct loop_plan *plan, struct ctl_error *e)
 {
-    int code = lock_name_read(plan->inv->args[0], &plan->candidate.name, e);
-    if (code == 0 && !plan->inv->set[OPT_DRY_RUN]) {
+    int code = lock_name_parse(plan->invocation->args[0], &plan->candidate.name, e);
+    if (code == 0 && !plan->invocation->given[OPT_DRY_RUN]) {
         code = suppress_usage(loop_run(plan, e), e);
     }
     blob_unref(plan->candidate.name);
@@ -139,36 +139,37 @@ static int supervise_lock(struct loop_plan *plan, struct ctl_error *e)
     return code;
 }
 
-int lock_try(const struct ctl *ctl, const struct invocation *inv, struct resource *record,
-             struct ctl_error *e)
+int lock_try_run_once(const struct ctl *ctl, const struct invocation *inv, struct resource *record,
+                      struct ctl_error *e)
 {
     struct ctl quiet = *ctl;
     struct loop_plan plan = build_plan(&quiet, inv, &claim_of_lock, 0);
 
     quiet.quiet = true;
-    loop_plan_add(&plan, record);
-    plan.candidate.value = lock_value(inv, NULL);
-    return result_of(supervise_lock(&plan, e), e);
+    loop_plan_add_resource(&plan, record);
+    plan.candidate.value = lock_make_value_blob(inv, NULL);
+    return to_command_result(supervise_lock(&plan, e), e);
 }
 
 /* ---- lock ---- */
 
-struct lock_command {             /* all state of the command `lock` */
-    struct invocation given, inv; /* the options without the lock file, and with it */
+struct lock_command { /* all state of the command `lock` */
+    struct invocation command_line_options,
+        options; /* the options without the lock file, and with it */
     struct ctl ctl;
     struct loop_plan plan;
     struct lock_reload reload;
     struct service service;
-    struct check ready, standby, check;
+    struct check ready_check, standby_check, holder_check;
     struct addresses addresses;
     struct units units;
     struct route route;
-    struct buf parts; /* the text of `parts` in the plan */
+    struct buf setup_text; /* the text of `setup_text` in the plan */
 };
 
 /* Replaces each string by a heap copy. Subprocesses and guardians overwrite their command lines,
  * and raftctl still needs the options when it holds the lock again. */
-static void copy_texts(const char **texts, size_t count)
+static void duplicate_strings(const char **texts, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         texts[i] = texts[i] ? mem_strdup(texts[i]) : NULL;
@@ -177,42 +178,43 @@ static void copy_texts(const char **texts, size_t count)
 
 static int check_options(const struct invocation *inv, struct ctl_error *e)
 {
-    const enum option_id idle = inv->set[OPT_FORCE] ? OPT_FORCE : OPT_INTERFACE;
-    const enum option_id of_units = inv->set[OPT_RESET_AFTER] ? OPT_RESET_AFTER : OPT_FORCE_UNMOUNT;
+    const enum option_id idle = inv->given[OPT_FORCE] ? OPT_FORCE : OPT_INTERFACE;
+    const enum option_id of_units =
+        inv->given[OPT_RESET_AFTER] ? OPT_RESET_AFTER : OPT_FORCE_UNMOUNT;
 
-    if (inv->set[idle] && !inv->addresses.count) {
+    if (inv->given[idle] && !inv->addresses.count) {
         (void)ctl_fail(e, -RD_EUSAGE, "--%s has no effect without an address. Add --address IP",
                        ctl_options[idle].name);
-        return lock_file_locate_error(inv, inv->line[idle], e);
+        return lock_file_add_error_location(inv, inv->file_line[idle], e);
     }
-    if (inv->set[of_units] && !inv->units.count) {
+    if (inv->given[of_units] && !inv->units.count) {
         (void)ctl_fail(e, -RD_EUSAGE, "--%s has no effect without a unit. Add --unit",
                        ctl_options[of_units].name);
-        return lock_file_locate_error(inv, inv->line[of_units], e);
+        return lock_file_add_error_location(inv, inv->file_line[of_units], e);
     }
-    if (inv->set[OPT_RESET_AFTER] && reset_check_host("", e)) {
-        return lock_file_locate_error(inv, inv->line[OPT_RESET_AFTER], e);
+    if (inv->given[OPT_RESET_AFTER] && reset_check_host("", e)) {
+        return lock_file_add_error_location(inv, inv->file_line[OPT_RESET_AFTER], e);
     }
-    if (inv->set[OPT_NOTIFY_TIMEOUT] && !inv->set[OPT_NOTIFY]) {
+    if (inv->given[OPT_NOTIFY_TIMEOUT] && !inv->given[OPT_NOTIFY]) {
         (void)ctl_fail(e, -RD_EUSAGE, "--notify-timeout has no effect without --notify. Add that");
-        return lock_file_locate_error(inv, inv->line[OPT_NOTIFY_TIMEOUT], e);
+        return lock_file_add_error_location(inv, inv->file_line[OPT_NOTIFY_TIMEOUT], e);
     }
-    if (uplink_fill_preferred(inv, &(struct admin_request){0}, e)) {
-        return lock_file_locate_error(inv, inv->line[OPT_PREFER], e);
+    if (uplink_fill_preferred_member(inv, &(struct admin_request){0}, e)) {
+        return lock_file_add_error_location(inv, inv->file_line[OPT_PREFER], e);
     }
-    if (inv->units.count && inv->rest[0]) {
+    if (inv->units.count && inv->program_argv[0]) {
         return ctl_fail(e, -RD_EUSAGE, "--unit takes the place of CMD. Put %s into a unit, too",
-                        inv->rest[0]);
+                        inv->program_argv[0]);
     }
-    if (!inv->rest[0] && !inv->addresses.count && !inv->units.count && !inv->set[OPT_NOTIFY] &&
-        !inv->set[OPT_ATTACH]) {
+    if (!inv->program_argv[0] && !inv->addresses.count && !inv->units.count &&
+        !inv->given[OPT_NOTIFY] && !inv->given[OPT_ATTACH]) {
         return ctl_fail(e, -RD_EINVALID,
                         "%s has nothing to hold. Add a line such as address = 10.0.0.100/24 or "
                         "unit = billing.service",
                         inv->text[OPT_LOCK_FILE]);
     }
     const int code = route_check_options(inv, e);
-    return code ? code : unsupervised_check(inv, runs_service(inv, &claim_of_lock), e);
+    return code ? code : unsupervised_check_command(inv, runs_service(inv, &claim_of_lock), e);
 }
 
 /* Fills `out` with a hash and a text that describe the lock's addresses, units and --attach, so
@@ -220,53 +222,55 @@ static int check_options(const struct invocation *inv, struct ctl_error *e)
  * keeps the order. */
 static void describe_setup(struct lock_command *h, struct candidate_facts *out)
 {
-    out->setup = 0;
+    out->setup_hash = 0;
     for (uint32_t i = 0; i < h->addresses.count; i++) {
         const struct cidr *cidr = &h->addresses.items[i].cidr;
 
-        out->setup += hash64(0, cidr->bytes, cidr_size(cidr));
-        buf_printf(&h->parts, " address=%s", cidr_text(cidr).text);
+        out->setup_hash += hash64(0, cidr->bytes, cidr_address_bytes(cidr));
+        buf_printf(&h->setup_text, " address=%s", cidr_text(cidr).text);
     }
-    for (uint32_t i = 0; i < h->inv.units.count; i++) {
-        const char *name = h->inv.units.text[i], *suffix = strstr(name, ".service");
+    for (uint32_t i = 0; i < h->options.units.count; i++) {
+        const char *name = h->options.units.text[i], *suffix = strstr(name, ".service");
         const size_t size = suffix ? (size_t)(suffix - name) : strlen(name);
 
-        out->setup += hash64(1, name, size);
-        buf_printf(&h->parts, " unit=%.*s", (int)size, name);
+        out->setup_hash += hash64(1, name, size);
+        buf_printf(&h->setup_text, " unit=%.*s", (int)size, name);
     }
-    if (h->inv.set[OPT_ATTACH]) {
-        out->setup += hash64(2, "attach", strlen("attach"));
-        buf_put_str(&h->parts, " attach");
+    if (h->options.given[OPT_ATTACH]) {
+        out->setup_hash += hash64(2, "attach", strlen("attach"));
+        buf_put_str(&h->setup_text, " attach");
     }
-    out->parts = h->parts.size ? buf_str(&h->parts) + 1 : NULL;
+    out->setup_text = h->setup_text.size ? buf_str(&h->setup_text) + 1 : NULL;
 }
 
 static int open_checks(struct lock_command *h, struct ctl_error *e)
 {
-    int code = check_open(&h->ready, CHECKER_OF_READINESS, &h->inv, e);
+    int code = check_open(&h->ready_check, CHECKER_OF_READINESS, &h->options, e);
 
-    code = code ? code : check_open(&h->standby, CHECKER_OF_STANDBY, &h->inv, e);
-    return suppress_usage(code ? code : check_open(&h->check, CHECKER_OF_HOLDER, &h->inv, e), e);
+    code = code ? code : check_open(&h->standby_check, CHECKER_OF_STANDBY, &h->options, e);
+    return suppress_usage(
+        code ? code : check_open(&h->holder_check, CHECKER_OF_HOLDER, &h->options, e), e);
 }
 
 static struct loop_plan build_lock_plan(const struct lock_command *h)
 {
-    return build_plan(&h->ctl, &h->inv, &claim_of_lock,
-                      options_number(&h->inv, OPT_WAIT_TIMEOUT, UINT64_MAX));
+    return build_plan(&h->ctl, &h->options, &claim_of_lock,
+                      options_number(&h->options, OPT_WAIT_TIMEOUT, UINT64_MAX));
 }
 
 static int open_resources(struct lock_command *h, struct ctl_error *e)
 {
-    const struct invocation *inv = &h->inv;
+    const struct invocation *inv = &h->options;
     const struct loop_plan *plan = &h->plan;
 
     h->plan = build_lock_plan(h);
     int code = open_checks(h, e);
     code = code ? code : addresses_open(&h->addresses, inv, plan->settings.ttl_ms, e);
     if (code == 0 && inv->units.count) {
-        code = units_open(&h->units, &h->inv, h->service.dir, plan->settings.grace_ms, e);
+        code =
+            units_open(&h->units, &h->options, h->service.runtime_dir, plan->settings.grace_ms, e);
     }
-    if (code == 0 && inv->set[OPT_ATTACH]) {
+    if (code == 0 && inv->given[OPT_ATTACH]) {
         route_open(&h->route, inv);
     }
     return code;
@@ -274,7 +278,7 @@ static int open_resources(struct lock_command *h, struct ctl_error *e)
 
 /* Returns the check's resource, or NULL if it is not needed. It is also needed without a script if
  * a reload may add one. */
-static struct resource *resource_of(struct check *c, const struct loop_plan *plan)
+static struct resource *check_resource_if_needed(struct check *c, const struct loop_plan *plan)
 {
     return c->task.script || plan->reload ? &c->resource : NULL;
 }
@@ -282,21 +286,21 @@ static struct resource *resource_of(struct check *c, const struct loop_plan *pla
 /* Adds the lock's resources to the plan, in the start order of docs/design/supervisor.md. */
 static void add_resources(struct lock_command *h, struct loop_plan *plan)
 {
-    const struct invocation *inv = &h->inv;
+    const struct invocation *inv = &h->options;
 
-    loop_plan_add(plan, resource_of(&h->ready, plan));
-    loop_plan_add(plan, resource_of(&h->standby, plan));
-    loop_plan_add(plan,
-                  h->addresses.count && addresses_are_probed(inv) ? &h->addresses.probe : NULL);
-    loop_plan_add(plan, resource_of(&h->check, plan));
+    loop_plan_add_resource(plan, check_resource_if_needed(&h->ready_check, plan));
+    loop_plan_add_resource(plan, check_resource_if_needed(&h->standby_check, plan));
+    loop_plan_add_resource(
+        plan, h->addresses.count && addresses_are_probed(inv) ? &h->addresses.probe : NULL);
+    loop_plan_add_resource(plan, check_resource_if_needed(&h->holder_check, plan));
     for (uint32_t i = 0; i < h->addresses.count; i++) {
-        loop_plan_add(plan, &h->addresses.items[i].resource);
+        loop_plan_add_resource(plan, &h->addresses.items[i].resource);
     }
-    loop_plan_add(plan, inv->units.count ? &h->units.resource : NULL);
-    loop_plan_add(plan, inv->set[OPT_ATTACH] ? &h->route.resource : NULL);
+    loop_plan_add_resource(plan, inv->units.count ? &h->units.resource : NULL);
+    loop_plan_add_resource(plan, inv->given[OPT_ATTACH] ? &h->route.resource : NULL);
 }
 
-static uint64_t check_age_ms_of(const struct invocation *inv)
+static uint64_t max_standby_check_age_ms(const struct invocation *inv)
 {
     static struct check standby; /* too large for the stack */
     const struct check_rules *rules = &standby.task.rules;
@@ -313,34 +317,36 @@ static uint64_t check_age_ms_of(const struct invocation *inv)
 static void apply_live_options(void *command)
 {
     struct lock_command *h = command;
-    const struct invocation *inv = &h->inv;
-    const bool is_service = inv->set[OPT_LOCK_FILE] || h->service.dir;
+    const struct invocation *inv = &h->options;
+    const bool is_service = inv->given[OPT_LOCK_FILE] || h->service.runtime_dir;
     struct candidate_facts *facts = &h->plan.candidate;
     struct blob *old = facts->value;
-    struct blob *value =
-        lock_value(inv, h->addresses.count ? cidr_text(&h->addresses.items[0].cidr).text : NULL);
+    struct blob *value = lock_make_value_blob(
+        inv, h->addresses.count ? cidr_text(&h->addresses.items[0].cidr).text : NULL);
     const bool is_same =
         old && old->size == value->size && memcmp(old->data, value->data, old->size) == 0;
 
     facts->value = is_same ? old : value;
     blob_unref(is_same ? value : old);
-    h->plan.settings.consults = inv->set[OPT_ATTACH] || inv->set[OPT_READY];
-    h->plan.settings.has_ready = inv->set[OPT_READY];
+    h->plan.settings.retests_before_move = inv->given[OPT_ATTACH] || inv->given[OPT_READY];
+    h->plan.settings.has_ready_script = inv->given[OPT_READY];
     h->plan.settings.follows_leader = check_follows_leader(inv);
-    facts->note_flags =
+    facts->status_record_flags =
         CANDIDATE_ABILITIES | (is_service ? CANDIDATE_SERVICE : 0U) |
-        (h->plan.settings.consults ? CANDIDATE_RETESTS : 0U) |
+        (h->plan.settings.retests_before_move ? CANDIDATE_RETESTS : 0U) |
         (h->plan.settings.follows_leader ? CANDIDATE_FOLLOWS_LEADER : 0U) |
-        (inv->set[OPT_CHECK] || inv->units.count || inv->set[OPT_ATTACH] ? CANDIDATE_STARTS : 0U);
+        (inv->given[OPT_CHECK] || inv->units.count || inv->given[OPT_ATTACH] ? CANDIDATE_STARTS
+                                                                             : 0U);
     h->plan.settings.grace_ms = build_lock_plan(h).settings.grace_ms;
     h->plan.settings.planned_grace_ms = build_lock_plan(h).settings.planned_grace_ms;
-    h->plan.settings.check_age_ms = check_age_ms_of(inv);
-    h->plan.settings.rejoins_queue = is_service && !inv->rest[0];
+    h->plan.settings.max_check_age_ms = max_standby_check_age_ms(inv);
+    h->plan.settings.rejoins_queue = is_service && !inv->program_argv[0];
 }
 
 static int run_lock_loop(struct lock_command *h, struct ctl_error *e)
 {
-    h->ctl.socket = h->inv.set[OPT_SOCKET] ? h->inv.text[OPT_SOCKET] : h->ctl.socket;
+    h->ctl.socket_path =
+        h->options.given[OPT_SOCKET] ? h->options.text[OPT_SOCKET] : h->ctl.socket_path;
     h->plan.service = &h->service;
     apply_live_options(h);
     if (h->plan.reload) {
@@ -348,20 +354,20 @@ static int run_lock_loop(struct lock_command *h, struct ctl_error *e)
     }
     systemd_ready(&h->service.systemd);
     const int code = supervise_lock(&h->plan, e);
-    return h->plan.reload ? reload_finish(&h->reload, code, e) : code;
+    return h->plan.reload ? reload_reexec_if_requested(&h->reload, code, e) : code;
 }
 
 static int run_with_resources(struct lock_command *h, struct ctl_error *e)
 {
-    const struct invocation *inv = &h->inv;
+    const struct invocation *inv = &h->options;
     struct loop_plan *plan = &h->plan;
 
     plan->reload = h->reload.service ? &h->reload : NULL;
     add_resources(h, plan);
-    plan->settings.prefer_ms = PREFER_MS;
-    plan->settings.follows_start = inv->set[OPT_ATTACH];
+    plan->settings.preferred_delay_ms = PREFER_MS;
+    plan->settings.polls_holder_start = inv->given[OPT_ATTACH];
     describe_setup(h, &plan->candidate);
-    if (inv->set[OPT_CLEAN_UP]) {
+    if (inv->given[OPT_CLEAN_UP]) {
         (void)units_parse_hex_id(inv->text[OPT_LEASE], &plan->orphaned_entry.lease);
         plan->orphaned_entry.revision = inv->number[OPT_FENCE];
     }
@@ -370,35 +376,35 @@ static int run_with_resources(struct lock_command *h, struct ctl_error *e)
 
 /* ---- The lock file ---- */
 
-static bool has_long_socket(const struct invocation *inv)
+static bool is_socket_path_too_long(const struct invocation *inv)
 {
-    return inv->set[OPT_SOCKET] &&
+    return inv->given[OPT_SOCKET] &&
            strlen(inv->text[OPT_SOCKET]) >= sizeof((struct sockaddr_un){0}).sun_path;
 }
 
 static int read_options(struct lock_command *h, struct ctl_error *e)
 {
-    struct invocation *inv = &h->inv;
+    struct invocation *inv = &h->options;
 
-    *inv = h->given;
-    if (inv->set[OPT_LOCK_FILE] && lock_file_read(inv->text[OPT_LOCK_FILE], inv, e)) {
+    *inv = h->command_line_options;
+    if (inv->given[OPT_LOCK_FILE] && lock_file_read(inv->text[OPT_LOCK_FILE], inv, e)) {
         return e->code;
     }
-    if (h->reload.service && has_long_socket(inv)) {
+    if (h->reload.service && is_socket_path_too_long(inv)) {
         (void)ctl_fail(e, -RD_EINVALID, "the path of the socket is too long: %s",
                        inv->text[OPT_SOCKET]);
-        return lock_file_locate_error(inv, inv->line[OPT_SOCKET], e);
+        return lock_file_add_error_location(inv, inv->file_line[OPT_SOCKET], e);
     }
     return check_options(inv, e);
 }
 
 static void find_warnings(struct lock_command *h, bool is_for_systemd)
 {
-    struct invocation *inv = &h->inv;
+    struct invocation *inv = &h->options;
 
     for (uint32_t i = 0; i < h->addresses.count; i++) {
         if (h->addresses.items[i].is_from_keepalived) {
-            lock_file_warn(inv, OPT_VIP, inv->addresses.line[i],
+            lock_file_warn(inv, OPT_VIP, inv->addresses.file_line[i],
                            "this host has the address already, so it stays outside the queue. "
                            "Stop and disable keepalived, or whatever else has added it");
         }
@@ -412,63 +418,64 @@ static const struct invocation *validate_lock_file(void *command, bool is_asked,
                                                    struct ctl_error *e)
 {
     struct lock_command *h = command;
-    const struct invocation running = h->inv;
+    const struct invocation running = h->options;
 
     if (read_options(h, e) || open_checks(h, e)) {
         return NULL;
     }
     /* The same TTL, with or without its line, is no change. */
     if (build_lock_plan(h).settings.ttl_ms == h->plan.settings.ttl_ms) {
-        h->inv.set[OPT_TTL] = running.set[OPT_TTL];
-        h->inv.text[OPT_TTL] = running.text[OPT_TTL];
-        h->inv.number[OPT_TTL] = running.number[OPT_TTL];
+        h->options.given[OPT_TTL] = running.given[OPT_TTL];
+        h->options.text[OPT_TTL] = running.text[OPT_TTL];
+        h->options.number[OPT_TTL] = running.number[OPT_TTL];
     }
-    h->inv.set[OPT_DRY_RUN] = is_asked;
+    h->options.given[OPT_DRY_RUN] = is_asked;
     /* Without `barrier = none`, this host may be unable to take the lock again. */
-    if (h->reload.file_error[0] || reload_list_changes(&running, &h->inv, KEY_FIXED, NULL) ||
-        (running.set[OPT_BARRIER] && !h->inv.set[OPT_BARRIER])) {
+    if (h->reload.file_error[0] || reload_list_changes(&running, &h->options, KEY_FIXED, NULL) ||
+        (running.given[OPT_BARRIER] && !h->options.given[OPT_BARRIER])) {
         e->code = open_resources(h, e);
     }
     if (is_asked && e->code == 0) {
         find_warnings(h, false);
-        (void)warnings_ask_raftd(&h->ctl, &h->inv);
+        (void)warnings_check_prefer_option(&h->ctl, &h->options);
     }
-    return &h->inv;
+    return &h->options;
 }
 
 /* Runs the loop outside the queue, because the lock file has an error. Only the socket is taken
  * from the file. */
 static int run_outside_queue(struct lock_command *h, struct ctl_error *e)
 {
-    const char *socket = has_long_socket(&h->inv) ? NULL : h->inv.text[OPT_SOCKET];
+    const char *socket = is_socket_path_too_long(&h->options) ? NULL : h->options.text[OPT_SOCKET];
 
-    h->inv = (struct invocation){
-        .command = h->given.command, .args = {h->given.args[0]}, .rest = h->given.rest};
-    h->ctl.socket = socket && socket[0] ? socket : h->ctl.socket;
+    h->options = (struct invocation){.command = h->command_line_options.command,
+                                     .args = {h->command_line_options.args[0]},
+                                     .program_argv = h->command_line_options.program_argv};
+    h->ctl.socket_path = socket && socket[0] ? socket : h->ctl.socket_path;
     h->addresses.count = 0;
     h->plan = build_lock_plan(h);
     h->plan.reload = &h->reload;
-    loop_plan_add(&h->plan, &h->reload.refusal);
+    loop_plan_add_resource(&h->plan, &h->reload.file_error_resource);
     return run_lock_loop(h, e);
 }
 
 /* ---- The command ---- */
 
-static int clean_up(struct lock_command *h, struct ctl_error *e)
+static int clean_up_after_kill(struct lock_command *h, struct ctl_error *e)
 {
-    if (!h->service.dir) {
+    if (!h->service.runtime_dir) {
         return ctl_fail(e, -RD_EUSAGE, "--clean-up is only for ExecStopPost= of raftd-lock@%s",
-                        h->inv.args[0]);
+                        h->options.args[0]);
     }
     int code = 0;
-    if (service_read_record(&h->service, &h->inv)) {
+    if (service_read_clean_up_record(&h->service, &h->options)) {
         code = open_resources(h, e);
         code = code ? code : run_with_resources(h, e);
     }
-    reload_socket_remove(h->service.dir);
-    gate_remove_file(h->service.dir, "record");
-    if (!gate_kill(h->service.dir)) {
-        gate_remove_file(h->service.dir, RESET_FILE);
+    reload_socket_remove(h->service.runtime_dir);
+    gate_remove_file(h->service.runtime_dir, "record");
+    if (!gate_close_and_kill_units(h->service.runtime_dir)) {
+        gate_remove_file(h->service.runtime_dir, RESET_FILE);
     }
     return code;
 }
@@ -480,8 +487,9 @@ static int run_dry_run(struct lock_command *h, struct ctl_error *e)
     if (code) {
         return code;
     }
-    dry_run_compare(&h->ctl, &h->inv, &h->plan.candidate);
-    return dry_run_report(&h->ctl, &h->inv, h->units.names.text + h->units.names.companions, e);
+    dry_run_compare_with_holder(&h->ctl, &h->options, &h->plan.candidate);
+    return dry_run_report(&h->ctl, &h->options,
+                          h->units.names.text + h->units.names.companions_offset, e);
 }
 
 /* Runs `lock --reload` or `lock --free-units`, after checking that no other option or command is
@@ -489,58 +497,58 @@ static int run_dry_run(struct lock_command *h, struct ctl_error *e)
 static int run_reload_or_free_units(struct ctl *ctl, const struct invocation *inv,
                                     struct ctl_error *e)
 {
-    const enum option_id own = inv->set[OPT_RELOAD] ? OPT_RELOAD : OPT_FREE_UNITS;
+    const enum option_id own = inv->given[OPT_RELOAD] ? OPT_RELOAD : OPT_FREE_UNITS;
     const char *name = ctl_options[own].name;
 
     for (enum option_id id = OPT_GLOBALS; id < OPT_COUNT; id++) {
-        if (inv->set[id] && id != own) {
+        if (inv->given[id] && id != own) {
             return ctl_fail(e, -RD_EUSAGE, "--%s takes no other option. Leave out --%s", name,
                             ctl_options[id].name);
         }
     }
-    if (inv->rest[0]) {
+    if (inv->program_argv[0]) {
         return ctl_fail(e, -RD_EUSAGE, "--%s runs no command. Leave it out", name);
     }
-    return own == OPT_RELOAD ? reload_run(ctl, inv, e) : free_units_run(ctl, inv, e);
+    return own == OPT_RELOAD ? reload_command_run(ctl, inv, e) : free_units_run(ctl, inv, e);
 }
 
 int lock_run(struct ctl *ctl, const struct invocation *given, struct ctl_error *e)
 {
     static struct lock_command h; /* too large for the stack; owns the copied strings */
-    struct invocation *inv = &h.inv;
+    struct invocation *inv = &h.options;
 
-    if (given->set[OPT_RELOAD] || given->set[OPT_FREE_UNITS]) {
-        return result_of(run_reload_or_free_units(ctl, given, e), e);
+    if (given->given[OPT_RELOAD] || given->given[OPT_FREE_UNITS]) {
+        return to_command_result(run_reload_or_free_units(ctl, given, e), e);
     }
-    if (!given->set[OPT_DRY_RUN]) {
-        ctl_never_block();
+    if (!given->given[OPT_DRY_RUN]) {
+        ctl_set_stderr_nonblocking();
     }
     *inv = *given;
     h.ctl = *ctl;
-    copy_texts(inv->args, 1);
-    copy_texts(inv->text, OPT_COUNT);
-    copy_texts(inv->addresses.text, inv->addresses.count);
-    copy_texts(inv->units.text, inv->units.count);
-    h.given = *inv;
-    reload_remember_start(&h.reload);
+    duplicate_strings(inv->args, 1);
+    duplicate_strings(inv->text, OPT_COUNT);
+    duplicate_strings(inv->addresses.text, inv->addresses.count);
+    duplicate_strings(inv->units.text, inv->units.count);
+    h.command_line_options = *inv;
+    reload_save_environment(&h.reload);
     service_open(&h.service, inv, &h.addresses);
-    if (inv->set[OPT_CLEAN_UP]) {
-        return result_of(clean_up(&h, e), e);
+    if (inv->given[OPT_CLEAN_UP]) {
+        return to_command_result(clean_up_after_kill(&h, e), e);
     }
-    if (h.service.dir && inv->set[OPT_LOCK_FILE]) {
+    if (h.service.runtime_dir && inv->given[OPT_LOCK_FILE]) {
         reload_open(&h.reload, &h.service, inv,
-                    &(struct reload_owner){validate_lock_file, apply_live_options, &h});
+                    &(struct reload_callbacks){validate_lock_file, apply_live_options, &h});
     }
     int code = read_options(&h, e);
     code = code ? code : open_resources(&h, e);
-    if (code == 0 && inv->set[OPT_DRY_RUN]) {
-        find_warnings(&h, inv->set[OPT_LOCK_FILE] && !inv->rest[0]);
+    if (code == 0 && inv->given[OPT_DRY_RUN]) {
+        find_warnings(&h, inv->given[OPT_LOCK_FILE] && !inv->program_argv[0]);
         code = run_dry_run(&h, e);
     } else if (code == 0) {
         warnings_print_at_start(inv);
         code = run_with_resources(&h, e);
-    } else if (h.reload.service && reload_has_failed_before(&h.reload, e)) {
+    } else if (h.reload.service && reload_is_repeated_failure(&h.reload, e)) {
         code = run_outside_queue(&h, e);
     }
-    return result_of(code, e);
+    return to_command_result(code, e);
 }

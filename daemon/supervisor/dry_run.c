@@ -20,29 +20,29 @@ static json_t *ask_for_holder(const struct ctl *ctl, const struct invocation *in
                               const struct candidate_facts *lock)
 {
     static struct ctl_error ignored; /* too large for the stack */
-    struct admin_request request = {.record_flags = lock->note_flags};
+    struct admin_request request = {.status_record_flags = lock->status_record_flags};
     struct ctl own = *ctl;
 
     own.client = NULL;
     own.quiet = true;
     own.timeout_ms = min_u64(own.timeout_ms, ASK_MS);
-    (void)lock_name_read(inv->args[0], &request.key, &ignored); /* validated earlier */
+    (void)lock_name_parse(inv->args[0], &request.key, &ignored); /* validated earlier */
     uplink_fill_setup(lock, &request);
-    json_t *holder = command_query(&own, "holder", request, &ignored);
+    json_t *holder = command_request_by_name(&own, "holder", request, &ignored);
     admin_request_done(&request);
     client_close(&own.client);
     return holder;
 }
 
-void dry_run_compare(const struct ctl *ctl, struct invocation *inv,
-                     const struct candidate_facts *lock)
+void dry_run_compare_with_holder(const struct ctl *ctl, struct invocation *inv,
+                                 const struct candidate_facts *lock)
 {
-    const enum option_id blamed = inv->set[OPT_LOCK_FILE] ? OPT_LOCK_FILE : OPT_DRY_RUN;
+    const enum option_id blamed = inv->given[OPT_LOCK_FILE] ? OPT_LOCK_FILE : OPT_DRY_RUN;
     json_t *holder = ask_for_holder(ctl, inv, lock);
     struct buf warning = BUF_INIT;
 
     if (answer_is_true(holder, "differs")) {
-        uplink_put_difference(holder, &warning);
+        uplink_append_setup_warning(holder, &warning);
         lock_file_warn(inv, blamed, 0, buf_str(&warning));
     }
     buf_done(&warning);
@@ -66,8 +66,9 @@ static json_t *json_of_key(enum option_id id, const char *text, uint32_t line)
     static struct ctl_error printable; /* too large for the stack */
     struct buf value = BUF_INIT;
 
-    if (ctl_options[id].script) {
-        (void)script_put_command(text, ctl_options[id].script == SCRIPT_WITH_ARGUMENTS, &value);
+    if (ctl_options[id].script_kind) {
+        (void)script_put_command(text, ctl_options[id].script_kind == SCRIPT_WITH_ARGUMENTS,
+                                 &value);
     } else {
         buf_put_str(&value, text);
     }
@@ -82,15 +83,16 @@ static json_t *json_of_keys(struct invocation *inv)
     json_t *keys = json_array();
 
     for (enum option_id id = 0; id < OPT_COUNT; id++) {
-        const struct option_values *values = options_values(inv, id);
+        const struct option_values *values = options_value_list(inv, id);
         const char *text;
 
-        for (uint32_t i = 0; ctl_options[id].key && (text = options_text(inv, id, i)); i++) {
+        for (uint32_t i = 0; ctl_options[id].reload_mode && (text = options_value_at(inv, id, i));
+             i++) {
             (void)json_array_append_new(
-                keys, json_of_key(id, text, values ? values->line[i] : inv->line[id]));
+                keys, json_of_key(id, text, values ? values->file_line[i] : inv->file_line[id]));
         }
-        if (ctl_options[id].key && inv->text[id] && !inv->set[id]) {
-            (void)json_array_append_new(keys, json_of_key(id, "no", inv->line[id]));
+        if (ctl_options[id].reload_mode && inv->text[id] && !inv->given[id]) {
+            (void)json_array_append_new(keys, json_of_key(id, "no", inv->file_line[id]));
         }
     }
     return keys;
@@ -135,7 +137,7 @@ static int print_result(const struct invocation *inv, const char *companions, st
     struct buf text = BUF_INIT;
 
     buf_printf(&text, "%s is valid",
-               inv->set[OPT_LOCK_FILE] ? inv->text[OPT_LOCK_FILE] : "the command line");
+               inv->given[OPT_LOCK_FILE] ? inv->text[OPT_LOCK_FILE] : "the command line");
     if (inv->warnings_count) {
         buf_printf(&text, ", but may not work as it is written (%u warning%s)", inv->warnings_count,
                    inv->warnings_count == 1 ? "" : "s");
@@ -145,7 +147,7 @@ static int print_result(const struct invocation *inv, const char *companions, st
     if (companions[0]) {
         buf_printf(&text, "These units also run only on the holder: %s\n", companions);
     }
-    return ctl_print(&text, e);
+    return ctl_print_and_free(&text, e);
 }
 
 int dry_run_report(const struct ctl *ctl, struct invocation *inv, const char *companions,
@@ -153,16 +155,16 @@ int dry_run_report(const struct ctl *ctl, struct invocation *inv, const char *co
 {
     json_t *keys = json_of_keys(inv);
 
-    if (inv->set[OPT_LOCK_FILE] && !ctl->json && !ctl->quiet) {
+    if (inv->given[OPT_LOCK_FILE] && !ctl->prints_json && !ctl->quiet) {
         print_keys(inv->text[OPT_LOCK_FILE], keys);
     }
-    if (!warnings_ask_raftd(ctl, inv)) {
+    if (!warnings_check_prefer_option(ctl, inv)) {
         ctl_note(ctl, "prefer = %s is not checked, because raftd at %s has not named its members",
-                 inv->text[OPT_PREFER], ctl->socket);
+                 inv->text[OPT_PREFER], ctl->socket_path);
     }
     warnings_print(inv);
     const int code =
-        ctl->json ? print_json(inv, keys, companions, e) : print_result(inv, companions, e);
+        ctl->prints_json ? print_json(inv, keys, companions, e) : print_result(inv, companions, e);
     json_decref(keys);
     return code;
 }

@@ -8,8 +8,8 @@
 
 /* Adds a warning to `inv` if the current holder has other addresses or units than `lock`. Adds none
  * if raftd does not answer. The name and the value in `lock` are not used. */
-void dry_run_compare(const struct ctl *ctl, struct invocation *inv,
-                     const struct candidate_facts *lock);
+void dry_run_compare_with_holder(const struct ctl *ctl, struct invocation *inv,
+                                 const struct candidate_facts *lock);
 
 /* Prints the keys as they were understood, the warnings, and the result. Scripts read the result,
  * so stdout has nothing else. `companions` is a space-separated list of unit names. */

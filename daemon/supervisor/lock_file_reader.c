@@ -35,8 +35,8 @@ uint64_t reader_hash_file(const char *path)
  * lines. */
 void reader_copy_error(const struct ctl_error *e, char *why)
 {
-    (void)snprintf(why, READER_WHY_SIZE, "%.*s", (int)(strlen(e->message) - e->example_size),
-                   e->message);
+    (void)snprintf(why, READER_WHY_SIZE, "%.*s",
+                   (int)(strlen(e->message) - e->trailing_example_size), e->message);
 }
 
 /* ---- In the subprocess ---- */
@@ -49,7 +49,8 @@ static void send_result(const struct reader_result *r, const struct invocation *
     for (enum option_id id = 0; inv && id < OPT_COUNT; id++) {
         const char *text;
 
-        for (uint32_t i = 0; ctl_options[id].key && (text = options_text(inv, id, i)); i++) {
+        for (uint32_t i = 0; ctl_options[id].reload_mode && (text = options_value_at(inv, id, i));
+             i++) {
             buf_put_u8(&message, (uint8_t)id);
             buf_put(&message, text, strlen(text) + 1);
         }
@@ -58,18 +59,18 @@ static void send_result(const struct reader_result *r, const struct invocation *
     buf_done(&message);
 }
 
-static void try_file(const struct reader_task *t, struct reader_result *r)
+static void validate_file_in_child(const struct reader_task *t, struct reader_result *r)
 {
     static struct ctl_error e; /* too large for the stack */
     const pid_t pid = fork();
     int status = 1;
 
     if (pid == 0) {
-        const struct invocation *inv = t->try_file(t->arg, r->number != 0, &e);
+        const struct invocation *inv = t->validate_file(t->arg, r->request_id != 0, &e);
 
         r->has_options = inv != NULL;
         if (e.code) {
-            reader_copy_error(&e, r->why);
+            reader_copy_error(&e, r->error_text);
         }
         for (uint32_t i = 0; inv && i < inv->warnings_count; i++) {
             const size_t used = strlen(r->warnings);
@@ -81,7 +82,8 @@ static void try_file(const struct reader_task *t, struct reader_result *r)
         _exit(0);
     }
     if (pid < 0 || waitpid(pid, &status, 0) < 0 || status) {
-        (void)snprintf(r->why, sizeof r->why, "the process that reads %s has failed", t->path);
+        (void)snprintf(r->error_text, sizeof r->error_text, "the process that reads %s has failed",
+                       t->path);
         send_result(r, NULL);
     }
 }
@@ -91,18 +93,18 @@ void reader_run(void *task)
     const struct reader_task *t = task;
     struct reader_result r = {0};
 
-    spawn_set_title(t->how, "exec-file");
+    spawn_set_title(t->spawn_settings, "exec-file");
     for (uint64_t last = 0;; last = r.file_hash) {
         struct pollfd asked = {.fd = SUBPROCESS_SOCKET, .events = POLLIN};
 
         r = (struct reader_result){0};
         if (poll(&asked, 1, POLL_MS) > 0 &&
-            recv(SUBPROCESS_SOCKET, &r.number, sizeof r.number, 0) <= 0) {
+            recv(SUBPROCESS_SOCKET, &r.request_id, sizeof r.request_id, 0) <= 0) {
             return;
         }
         r.file_hash = reader_hash_file(t->path);
-        if (r.number || t->tries_always) {
-            try_file(t, &r);
+        if (r.request_id || t->validates_every_second) {
+            validate_file_in_child(t, &r);
         } else if (r.file_hash != last) {
             send_result(&r, NULL);
         }
@@ -117,8 +119,8 @@ void reader_request(const struct subprocess *a, uint64_t number)
     (void)kill(a->pid, SIGCONT);
 }
 
-int reader_next(const struct subprocess *a, struct reader_result *out, struct invocation *inv,
-                struct buf *memory)
+int reader_receive_result(const struct subprocess *a, struct reader_result *out,
+                          struct invocation *inv, struct buf *memory)
 {
     static struct ctl_error ignored; /* the values were checked */
     const ssize_t size = recv(a->socket, NULL, 0, MSG_DONTWAIT | MSG_PEEK | MSG_TRUNC);
@@ -127,7 +129,7 @@ int reader_next(const struct subprocess *a, struct reader_result *out, struct in
         return size < 0 && errno == EAGAIN ? 0 : -EPIPE;
     }
     char *message = mem_zalloc((size_t)size);
-    (void)subprocess_next(a, message, (size_t)size);
+    (void)subprocess_receive(a, message, (size_t)size);
     memcpy(out, message, sizeof *out);
     buf_done(memory);
     buf_put(memory, message + sizeof *out, (size_t)size - sizeof *out);

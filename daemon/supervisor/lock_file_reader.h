@@ -16,18 +16,18 @@ enum { READER_WHY_SIZE = 600 };
 typedef const struct invocation *reader_try_fn(void *arg, bool is_asked, struct ctl_error *e);
 
 struct reader_task { /* all borrowed. The strings must not point into the command line */
-    const struct spawn *how;
+    const struct spawn *spawn_settings;
     const char *path;
-    reader_try_fn *try_file;
+    reader_try_fn *validate_file;
     void *arg;
-    bool tries_always; /* validate the file each second, and not only on request */
+    bool validates_every_second; /* validate the file each second, and not only on request */
 };
 
 struct reader_result {
     uint64_t file_hash;
-    uint64_t number;                    /* identifies the request; 0 if there was none */
+    uint64_t request_id;                /* identifies the request; 0 if there was none */
     bool has_options;                   /* if false and `why` is empty, only the hash is new */
-    char why[READER_WHY_SIZE];          /* why the file cannot be used; "" if it can */
+    char error_text[READER_WHY_SIZE];   /* why the file cannot be used; "" if it can */
     char warnings[2 * READER_WHY_SIZE]; /* each begins with ". " */
 };
 
@@ -39,8 +39,8 @@ void reader_copy_error(const struct ctl_error *e, char *why);
 void reader_run(void *task); /* for subprocess_start() */
 void reader_request(const struct subprocess *a, uint64_t number);
 /* Receives the next result from the subprocess that reads the lock file, and returns as
- * subprocess_next() does. `inv` gets only the file's keys, whose strings point into `memory`. */
-int reader_next(const struct subprocess *a, struct reader_result *out, struct invocation *inv,
-                struct buf *memory);
+ * subprocess_receive() does. `inv` gets only the file's keys, whose strings point into `memory`. */
+int reader_receive_result(const struct subprocess *a, struct reader_result *out,
+                          struct invocation *inv, struct buf *memory);
 
 #endif

@@ -32,20 +32,21 @@ struct loop {
     struct notifier notifier;
     struct ctl ctl;
     /* Copies, because exec-keeper and the guardian overwrite their command lines. */
-    char program[PATH_MAX], socket[PATH_MAX];
-    mono_ms fitness_at;
+    char program_name[PATH_MAX], socket_path[PATH_MAX];
+    mono_ms next_fitness_check_at;
     mono_ms awake_since; /* the time of the last event, plus the timeout of a sleep after it */
-    bool is_busy;        /* something has happened in this turn, so another one follows at once */
+    bool
+        needs_another_turn; /* something has happened in this turn, so another one follows at once */
 };
 
 /* ---- Effects ---- */
 
 /* Replaces the guardian that removes this candidate from the queue if raftctl dies. If the guardian
  * cannot be started, the lease's TTL applies instead. */
-static void guard_queue_entry(struct resource_context *c)
+static void restart_queue_guardian(struct resource_context *c)
 {
-    guard_end(&c->queue_guard);
-    if (c->supervisor->guarded) {
+    guard_kill_guardian(&c->queue_guard);
+    if (c->supervisor->guarded_revision) {
         (void)guard_start(&c->spawn, &(struct guard_times){0}, 0, &c->queue_guard);
     }
 }
@@ -53,7 +54,7 @@ static void guard_queue_entry(struct resource_context *c)
 static void reset_resource(struct resource *r)
 {
     r->fds[0] = r->fds[1] = -1;
-    r->due = UINT64_MAX;
+    r->next_poll_at = UINT64_MAX;
 }
 
 /* Returns the resource with this index, or NULL if it is down. */
@@ -68,8 +69,8 @@ static void notify_resources(struct loop *l, enum effect_type type)
     for (uint32_t i = 0; i < SUPERVISOR_RESOURCES_MAX; i++) {
         struct resource *r = live_resource(l, i);
 
-        if (r && type == EFFECT_DEADLINE && r->kind->renew) {
-            r->kind->renew(r, &l->context);
+        if (r && type == EFFECT_DEADLINE && r->kind->renew_deadline) {
+            r->kind->renew_deadline(r, &l->context);
         } else if (r && type == EFFECT_PAUSE && r->kind->pause) {
             r->kind->pause(r, &l->context);
         }
@@ -79,7 +80,7 @@ static void notify_resources(struct loop *l, enum effect_type type)
 static void perform_effect(struct loop *l, const struct effect *effect,
                            const struct supervisor_effects *all)
 {
-    struct resource *r = l->plan.resources[effect->resource];
+    struct resource *r = l->plan.resources[effect->resource_index];
 
     switch (effect->type) {
     case EFFECT_CONNECT:
@@ -92,7 +93,7 @@ static void perform_effect(struct loop *l, const struct effect *effect,
         uplink_send(&l->link, &effect->query);
         break;
     case EFFECT_GUARD:
-        guard_queue_entry(&l->context);
+        restart_queue_guardian(&l->context);
         break;
     case EFFECT_START:
         reset_resource(r);
@@ -106,10 +107,10 @@ static void perform_effect(struct loop *l, const struct effect *effect,
         notify_resources(l, effect->type);
         break;
     case EFFECT_NOTE:
-        ctl_note(&l->ctl, "raftctl: %s: %s", l->plan.inv->command->name, all->note);
+        ctl_note(&l->ctl, "raftctl: %s: %s", l->plan.invocation->command->name, all->note);
         break;
     case EFFECT_WARNING:
-        ctl_warn(l->plan.inv->command->name, "%s", all->warning);
+        ctl_warn(l->plan.invocation->command->name, "%s", all->warning);
         break;
     }
 }
@@ -123,15 +124,15 @@ static void dispatch_event(struct loop *l, const struct supervisor_event *event)
     if (l->supervisor.phase == PHASE_DONE) {
         return;
     }
-    const enum phase before = l->supervisor.phase;
+    const enum supervisor_phase before = l->supervisor.phase;
     const mono_ms now = mono_now_ms();
     struct supervisor_event timed = *event;
 
     timed.stalled_ms = now - mono_earlier(l->awake_since, now);
     l->awake_since = now;
     supervisor_step(&l->supervisor, now, &timed, &effects);
-    l->is_busy |= effects.count || l->supervisor.phase != before ||
-                  (event->type != EVENT_TIMER && event->type != EVENT_FITNESS);
+    l->needs_another_turn |= effects.count || l->supervisor.phase != before ||
+                             (event->type != EVENT_TIMER && event->type != EVENT_FITNESS);
     if (l->supervisor.phase == PHASE_OUTSIDE && before != PHASE_OUTSIDE) {
         program_reset(&l->program_resource, &l->context);
     }
@@ -150,41 +151,41 @@ static void poll_fitness(struct loop *l)
 {
     struct supervisor_event *event = &l->context.fitness;
 
-    l->fitness_at = UINT64_MAX;
+    l->next_fitness_check_at = UINT64_MAX;
     if (l->supervisor.phase > PHASE_WAITING) {
         return;
     }
     *event = (struct supervisor_event){.type = EVENT_FITNESS,
                                        .fitness.status = FITNESS_FIT,
-                                       .consulted = l->supervisor.consultation};
+                                       .answered_consultation = l->supervisor.consultation_number};
     for (uint32_t i = 0; i < l->plan.settings.resources_count; i++) {
         struct resource *r = l->plan.resources[i];
 
         if (!r->kind->evaluate_fitness) {
             continue;
         }
-        const struct fitness fitness = r->kind->evaluate_fitness(r, &l->context);
+        const struct host_fitness fitness = r->kind->evaluate_fitness(r, &l->context);
         if (fitness.status > event->fitness.status) {
             event->fitness = fitness;
         }
-        l->fitness_at = ctl_deadline(FITNESS_MS);
+        l->next_fitness_check_at = ctl_deadline_in(FITNESS_MS);
     }
     dispatch_event(l, event);
 }
 
-static void turn_resources(struct loop *l)
+static void poll_resources(struct loop *l)
 {
     for (uint32_t i = SUPERVISOR_RESOURCES_MAX; i-- > 0;) {
         struct resource *r = live_resource(l, i);
 
-        if (r && !r->has_report && r->kind->turn) {
-            r->kind->turn(r, &l->context);
+        if (r && !r->has_pending_event && r->kind->poll) {
+            r->kind->poll(r, &l->context);
         }
-        if (r && r->has_report) {
-            struct supervisor_event report = r->report;
+        if (r && r->has_pending_event) {
+            struct supervisor_event report = r->pending_event;
 
-            r->has_report = false;
-            report.resource = i;
+            r->has_pending_event = false;
+            report.resource_index = i;
             if (report.type == EVENT_DOWN) {
                 reset_resource(r);
             }
@@ -196,19 +197,19 @@ static void turn_resources(struct loop *l)
 static void apply_reload(struct loop *l)
 {
     const struct loop_plan *next = l->caller_plan;
-    const struct reloaded_settings settings = {.grace_ms = next->settings.grace_ms,
-                                               .planned_grace_ms = next->settings.planned_grace_ms,
-                                               .check_age_ms = next->settings.check_age_ms,
-                                               .follows_leader = next->settings.follows_leader,
-                                               .consults = next->settings.consults,
-                                               .has_ready = next->settings.has_ready,
-                                               .has_new_value =
-                                                   next->candidate.value != l->link.lock.value};
+    const struct reloaded_settings settings = {
+        .grace_ms = next->settings.grace_ms,
+        .planned_grace_ms = next->settings.planned_grace_ms,
+        .max_check_age_ms = next->settings.max_check_age_ms,
+        .follows_leader = next->settings.follows_leader,
+        .retests_before_move = next->settings.retests_before_move,
+        .has_ready_script = next->settings.has_ready_script,
+        .has_new_lock_value = next->candidate.value != l->link.lock.value};
 
     l->link.lock = next->candidate;
     l->link.has_warned_of_preferred = false;
-    uplink_set_label(&l->link, options_label(l->plan.inv));
-    l->plan.service->is_outdated = true;
+    uplink_set_label(&l->link, options_instance_label(l->plan.invocation));
+    l->plan.service->is_record_outdated = true;
     notifier_reload(&l->notifier);
     dispatch_event(l, &(struct supervisor_event){.type = EVENT_RELOAD, .reload = settings});
     for (uint32_t i = 0; i < l->plan.settings.resources_count; i++) {
@@ -223,7 +224,7 @@ static void apply_reload(struct loop *l)
 static void handle_reload(struct loop *l)
 {
     const enum reload_action action =
-        l->plan.reload ? reload_turn(l->plan.reload, &l->context) : RELOAD_NOTHING;
+        l->plan.reload ? reload_handle_events(l->plan.reload, &l->context) : RELOAD_NOTHING;
 
     if (action == RELOAD_APPLY) {
         apply_reload(l);
@@ -238,8 +239,9 @@ static int signals_fd(const struct loop *l)
 {
     const struct supervisor *s = &l->supervisor;
 
-    return s->phase < PHASE_STOPPING && !supervisor_has_started_program(s) ? l->context.relay.fd
-                                                                           : -1;
+    return s->phase < PHASE_STOPPING && !supervisor_has_started_program(s)
+               ? l->context.signal_relay.fd
+               : -1;
 }
 
 /* Runs one pass of the loop, which feeds all pending events to the supervisor. The program is
@@ -249,15 +251,15 @@ static void run_turn(struct loop *l)
 {
     struct supervisor_event event = {.type = EVENT_SIGNAL};
 
-    event.signal = signals_fd(l) < 0 ? 0 : relay_next_ending(&l->context.relay);
+    event.signal = signals_fd(l) < 0 ? 0 : relay_read_terminating(&l->context.signal_relay);
     if (event.signal) {
         dispatch_event(l, &event);
     }
     handle_reload(l);
     poll_fitness(l);
-    turn_resources(l);
-    uplink_report_wait(&l->link);
-    while (uplink_next(&l->link, &event)) {
+    poll_resources(l);
+    uplink_report_child_wait(&l->link);
+    while (uplink_next_event(&l->link, &event)) {
         dispatch_event(l, &event);
     }
     dispatch_event(l, &(struct supervisor_event){.type = EVENT_TIMER});
@@ -268,13 +270,15 @@ static void wait_for_events(struct loop *l)
     struct pollfd p[3 + RELOAD_FDS + 2 * SUPERVISOR_RESOURCES_MAX] = {
         {.fd = signals_fd(l), .events = POLLIN},
         {.fd = client_fd(l->context.client), .events = POLLIN},
-        {.fd = l->notifier.is_outdated ? l->notifier.subprocess.socket : -1, .events = POLLIN}};
-    mono_ms until = mono_earlier(supervisor_due(&l->supervisor), l->fitness_at);
+        {.fd = l->notifier.has_old_subprocess ? l->notifier.subprocess.socket : -1,
+         .events = POLLIN}};
+    mono_ms until =
+        mono_earlier(supervisor_next_timer_at(&l->supervisor), l->next_fitness_check_at);
     nfds_t count = 3;
 
-    until = mono_earlier(until, uplink_due(&l->link));
+    until = mono_earlier(until, uplink_next_wait_report_at(&l->link));
     if (l->plan.reload) {
-        until = mono_earlier(until, reload_poll(l->plan.reload, p + count));
+        until = mono_earlier(until, reload_fill_pollfds(l->plan.reload, p + count));
         count += RELOAD_FDS;
     }
     for (uint32_t i = 0; i < l->plan.settings.resources_count; i++) {
@@ -284,7 +288,7 @@ static void wait_for_events(struct loop *l)
         if (r) {
             p[count++] = (struct pollfd){.fd = r->fds[0], .events = POLLIN};
             p[count++] = (struct pollfd){.fd = r->fds[1], .events = POLLIN};
-            until = mono_earlier(until, r->due);
+            until = mono_earlier(until, r->next_poll_at);
         }
     }
     const mono_ms now = mono_now_ms();
@@ -295,19 +299,19 @@ static void wait_for_events(struct loop *l)
     (void)poll(p, count, (int)ms);
 }
 
-static void run(struct loop *l)
+static void run_until_done(struct loop *l)
 {
-    for (l->is_busy = true; l->supervisor.phase != PHASE_DONE; run_turn(l)) {
-        if (!l->is_busy) {
+    for (l->needs_another_turn = true; l->supervisor.phase != PHASE_DONE; run_turn(l)) {
+        if (!l->needs_another_turn) {
             wait_for_events(l);
         }
-        l->is_busy = false;
+        l->needs_another_turn = false;
     }
 }
 
 /* Stops the resources and releases the lock after raftctl has died. Runs in a guardian, which has
  * closed all descriptors, or for --clean-up. */
-static void clean_up_orphan(void *loop)
+static void clean_up_after_raftctl(void *loop)
 {
     struct loop *l = loop;
 
@@ -320,18 +324,18 @@ static void clean_up_orphan(void *loop)
     }
     dispatch_event(
         l, &(struct supervisor_event){.type = EVENT_ORPHANED, .answer = l->plan.orphaned_entry});
-    run(l);
+    run_until_done(l);
 }
 
 /* ---- From the plan to the exit status ---- */
 
-void loop_plan_add(struct loop_plan *plan, struct resource *r)
+void loop_plan_add_resource(struct loop_plan *plan, struct resource *r)
 {
     if (r) {
         rd_assert(plan->settings.resources_count < SUPERVISOR_RESOURCES_MAX);
         plan->settings.resources[plan->settings.resources_count] = r->traits;
         reset_resource(r);
-        r->number = plan->settings.resources_count;
+        r->start_order_index = plan->settings.resources_count;
         plan->resources[plan->settings.resources_count++] = r;
     }
 }
@@ -339,18 +343,18 @@ void loop_plan_add(struct loop_plan *plan, struct resource *r)
 /* Returns the settings for spawning child processes, including the memory of the command line,
  * which they overwrite with their titles. It relies on raftctl's arguments being contiguous in
  * memory. */
-static struct spawn spawn_of(struct loop *l)
+static struct spawn build_spawn_settings(struct loop *l)
 {
-    char *const *last = l->plan.inv->rest - 1;
+    char *const *last = l->plan.invocation->program_argv - 1;
 
     while (last[1]) {
         last++;
     }
-    return (struct spawn){.mask = l->context.relay.mask,
-                          .is_job = l->plan.is_job,
+    return (struct spawn){.signal_mask = l->context.signal_relay.original_mask,
+                          .waits_for_descendants = l->plan.is_job,
                           .title = program_invocation_name,
                           .title_size = (size_t)(*last + strlen(*last) - program_invocation_name),
-                          .orphaned = l->plan.candidate.name ? clean_up_orphan : NULL,
+                          .on_raftctl_died = l->plan.candidate.name ? clean_up_after_raftctl : NULL,
                           .arg = l};
 }
 
@@ -359,42 +363,43 @@ static struct spawn spawn_of(struct loop *l)
 static void add_resources(struct loop *l, const struct loop_plan *plan)
 {
     l->plan.settings.resources_count = 0;
-    loop_plan_add(&l->plan,
-                  plan->inv->set[OPT_NOTIFY] || plan->reload ? &l->notifier.resource : NULL);
+    loop_plan_add_resource(&l->plan, plan->invocation->given[OPT_NOTIFY] || plan->reload
+                                         ? &l->notifier.resource
+                                         : NULL);
     for (uint32_t i = 0; i < plan->settings.resources_count; i++) {
-        loop_plan_add(&l->plan, plan->resources[i]);
+        loop_plan_add_resource(&l->plan, plan->resources[i]);
     }
-    loop_plan_add(&l->plan, &l->program_resource.resource);
+    loop_plan_add_resource(&l->plan, &l->program_resource.resource);
 }
 
-static void prepare(struct loop *l, const struct loop_plan *plan)
+static void init_loop(struct loop *l, const struct loop_plan *plan)
 {
-    const char *program = plan->inv->rest[0];
+    const char *program = plan->invocation->program_argv[0];
 
     *l = (struct loop){
         .plan = *plan, .caller_plan = plan, .ctl = *plan->ctl, .awake_since = mono_now_ms()};
-    l->context =
-        (struct resource_context){.supervisor = &l->supervisor, .ctl = &l->ctl, .inv = plan->inv};
+    l->context = (struct resource_context){
+        .supervisor = &l->supervisor, .ctl = &l->ctl, .invocation = plan->invocation};
     l->link = (struct uplink){.context = &l->context, .lock = plan->candidate, .exec = plan->exec};
-    uplink_set_label(&l->link, options_label(plan->inv));
-    (void)snprintf(l->program, sizeof l->program, "%s", program ? program : "");
-    (void)snprintf(l->socket, sizeof l->socket, "%s", plan->ctl->socket);
-    l->plan.settings.program = program ? l->program : NULL;
-    l->plan.settings.socket = l->ctl.socket = l->socket;
+    uplink_set_label(&l->link, options_instance_label(plan->invocation));
+    (void)snprintf(l->program_name, sizeof l->program_name, "%s", program ? program : "");
+    (void)snprintf(l->socket_path, sizeof l->socket_path, "%s", plan->ctl->socket_path);
+    l->plan.settings.program = program ? l->program_name : NULL;
+    l->plan.settings.socket = l->ctl.socket_path = l->socket_path;
     l->plan.settings.has_cpu_quota = family_has_cpu_quota();
-    l->plan.settings.has_priority = getpriority(PRIO_PROCESS, 0) <= NICE_OF_UNITS;
+    l->plan.settings.has_high_cpu_priority = getpriority(PRIO_PROCESS, 0) <= NICE_OF_UNITS;
     notifier_open(&l->notifier);
 }
 
-static int result_of(const struct supervisor_outcome *o, struct ctl_error *e)
+static int outcome_to_exit_code(const struct supervisor_outcome *o, struct ctl_error *e)
 {
     if (!o->code) {
         return o->status;
     }
     (void)ctl_fail(e, o->code, "%s", o->message);
-    e->status = o->status;
-    e->leader = o->leader;
-    e->hides_code = o->is_routine;
+    e->exit_status = o->status;
+    e->leader_id = o->leader;
+    e->hides_code = o->hides_error_code;
     return e->code;
 }
 
@@ -403,23 +408,23 @@ int loop_run(const struct loop_plan *plan, struct ctl_error *e)
     static struct loop l;                      /* too large for the stack */
     const char *around = getenv("RAFTD_HELD"); /* NOLINT(concurrency-mt-unsafe): one thread */
 
-    prepare(&l, plan);
+    init_loop(&l, plan);
     int code = program_open(&l.program_resource, &l.context, &l.plan.settings.program_error, e);
     if (code) {
         return code;
     }
     char *copy = mem_strdup(around ? around : "");
     l.context.enclosing_locks = copy;
-    l.context.spawn = spawn_of(&l);
+    l.context.spawn = build_spawn_settings(&l);
     add_resources(&l, plan);
     supervisor_init(&l.supervisor, &l.plan.settings, mono_now_ms());
     if (plan->orphaned_entry.lease) {
-        clean_up_orphan(&l);
+        clean_up_after_raftctl(&l);
     } else {
-        run(&l);
+        run_until_done(&l);
     }
     mem_free(copy);
     notifier_finish(&l.notifier);
     program_close(&l.program_resource, &l.context);
-    return result_of(&l.supervisor.outcome, e);
+    return outcome_to_exit_code(&l.supervisor.outcome, e);
 }

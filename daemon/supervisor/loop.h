@@ -9,7 +9,7 @@
 
 struct loop_plan { /* all pointers are borrowed */
     const struct ctl *ctl;
-    const struct invocation *inv;
+    const struct invocation *invocation;
     struct supervisor_settings settings; /* the loop fills in the traits and the texts */
     struct resource
         *resources[SUPERVISOR_RESOURCES_MAX]; /* the loop adds the notifier and the program */
@@ -23,7 +23,7 @@ struct loop_plan { /* all pointers are borrowed */
         orphaned_entry; /* `lease` and `revision` of a killed raftctl to clean up after; or zeros */
 };
 
-void loop_plan_add(struct loop_plan *plan, struct resource *r); /* NULL is ignored */
+void loop_plan_add_resource(struct loop_plan *plan, struct resource *r); /* NULL is ignored */
 
 /* Runs the supervisor until it is done. Returns the exit status, or a negative error with the
  * status in `e`. Does not return if a signal ends raftctl. */

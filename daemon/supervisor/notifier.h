@@ -12,16 +12,17 @@
 
 struct notifier {
     struct resource resource;
-    bool delays_release; /* the script for BACKUP has yet to end */
-    mono_ms warns_at;    /* when to print that the release is waiting; 0 once printed */
+    bool delays_release;      /* the script for BACKUP has yet to end */
+    mono_ms warn_of_delay_at; /* when to print that the release is waiting; 0 once printed */
     const struct resource_context *context;
     struct subprocess subprocess;
-    const char *role;      /* the most recent role */
-    bool is_due;           /* the role has not been sent to a subprocess yet */
-    bool is_outdated;      /* the subprocess has the options from before a reload, and is ending */
-    mono_ms renotified_at; /* the last `renotify_at` of the context that was handled */
-    pid_t *published;      /* the subprocess, in memory that the guardian shares; may be NULL */
-    pid_t predecessor;     /* the subprocess of a raftctl that has died; 0 if none */
+    const char *role;     /* the most recent role */
+    bool has_unsent_role; /* the role has not been sent to a subprocess yet */
+    bool
+        has_old_subprocess; /* the subprocess has the options from before a reload, and is ending */
+    mono_ms renotified_at;  /* the last `renotify_at` of the context that was handled */
+    pid_t *shared_pid;      /* the subprocess, in memory that the guardian shares; may be NULL */
+    pid_t predecessor_pid;  /* the subprocess of a raftctl that has died; 0 if none */
 };
 
 void notifier_open(struct notifier *n);      /* call before starting the guardian */
@@ -34,6 +35,6 @@ void notifier_reload(struct notifier *n);
 void notifier_finish(struct notifier *n);
 
 /* Returns for how long the scripts can delay a release, if --notify-timeout limits them. */
-uint64_t notifier_longest_ms(const struct invocation *inv);
+uint64_t notifier_max_delay_ms(const struct invocation *inv);
 
 #endif

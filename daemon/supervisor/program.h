@@ -7,14 +7,14 @@
 
 struct program {
     struct resource resource;
-    int terminal; /* the controlling terminal; -1 if none */
+    int terminal_fd; /* the controlling terminal; -1 if none */
     bool was_in_foreground;
-    bool is_absent, has_run;
+    bool is_executable_missing, has_run;
     mono_ms started_at;
-    bool has_noted_wait;      /* the wait for a job's descendants was printed */
-    bool was_interrupted;     /* a SIGINT has come during the stop */
-    unsigned reported;        /* a bit for each type of event that was reported */
-    struct retry cgroup_poll; /* when to check the control groups of its processes */
+    bool has_printed_child_wait;  /* the wait for a job's descendants was printed */
+    bool was_interrupted;         /* a SIGINT has come during the stop */
+    unsigned reported_event_bits; /* a bit for each type of event that was reported */
+    struct retry cgroup_poll;     /* when to check the control groups of its processes */
 };
 
 /* Initializes the program's resource, checks that this host can watch a program, and catches the

@@ -60,12 +60,12 @@ int reload_socket_listen(const char *dir)
 
 void reload_socket_suspend(const char *dir)
 {
-    (void)rename(gate_path_of(dir, RELOAD_SOCKET).text, gate_path_of(dir, SUSPENDED).text);
+    (void)rename(gate_join_path(dir, RELOAD_SOCKET).text, gate_join_path(dir, SUSPENDED).text);
 }
 
 void reload_socket_resume(const char *dir)
 {
-    (void)rename(gate_path_of(dir, SUSPENDED).text, gate_path_of(dir, RELOAD_SOCKET).text);
+    (void)rename(gate_join_path(dir, SUSPENDED).text, gate_join_path(dir, RELOAD_SOCKET).text);
 }
 
 void reload_socket_remove(const char *dir)
@@ -95,7 +95,7 @@ static int fail_to_connect(const char *name, int code, struct ctl_error *e)
                     "no raftctl of raftd-lock@%s takes a reload (%s), so nothing has changed. One "
                     "that runs a command needs systemctl restart "
                     "raftd-lock@%s. That moves the lock if this host holds it",
-                    name, err_text(code), shell_word(name).text);
+                    name, err_text(code), shell_quote_word(name).text);
 }
 
 /* Waits for the answer to a reload, and returns 0 or an error. The socket is shut down before the
@@ -121,12 +121,12 @@ static int await_answer(int fd, uint64_t timeout_ms, char *answer, struct ctl_er
 
 static bool exists(const char *dir, const char *name)
 {
-    return access(gate_path_of(dir, name).text, F_OK) == 0;
+    return access(gate_join_path(dir, name).text, F_OK) == 0;
 }
 
-static int await_start(const char *dir, uint64_t timeout_ms, struct ctl_error *e)
+static int await_raftctl_restart(const char *dir, uint64_t timeout_ms, struct ctl_error *e)
 {
-    for (const mono_ms until = ctl_deadline(timeout_ms);
+    for (const mono_ms until = ctl_deadline_in(timeout_ms);
          exists(dir, SUSPENDED) && mono_now_ms() < until;) {
         (void)poll(NULL, 0, POLL_MS);
     }
@@ -152,7 +152,7 @@ static int request_reload(const char *dir, const char *name, uint64_t timeout_ms
 /* Runs `lock --reload`: asks the running raftctl to reload its file, and prints the answer. Under
  * ExecReload= it prints nothing, because the running raftctl has written the answer to the
  * journal. */
-int reload_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+int reload_command_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
     const bool is_of_unit = getenv("RUNTIME_DIRECTORY"); /* NOLINT(concurrency-mt-unsafe) */
     const uint64_t timeout_ms = options_number(inv, OPT_TIMEOUT, ANSWER_MS);
@@ -162,19 +162,20 @@ int reload_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *
     (void)snprintf(dir.text, sizeof dir.text, GATE_RUNTIME "%s", inv->args[0]);
     int code = request_reload(dir.text, inv->args[0], timeout_ms, answer, e);
     if (code == -RD_ENOT_READY) { /* raftctl may be restarting because its file was repaired */
-        (void)await_start(dir.text, timeout_ms, e);
+        (void)await_raftctl_restart(dir.text, timeout_ms, e);
         code = request_reload(dir.text, inv->args[0], timeout_ms, answer, e);
     }
     if (code == 0 && answer[0] == RELOAD_STARTS) {
-        code = await_start(dir.text, timeout_ms, e);
+        code = await_raftctl_restart(dir.text, timeout_ms, e);
     }
     if (code == 0 && answer[0] == RELOAD_FAILED) {
-        return is_of_unit ? inv->command->usage_status
+        return is_of_unit ? inv->command->usage_exit_status
                           : ctl_fail(e, -RD_EINVALID, "%s", answer + 1);
     }
     if (code || is_of_unit) {
         return code;
     }
-    return ctl->json ? ctl_print_json(json_pack("{sbss}", "reloaded", 1, "message", answer + 1), e)
-                     : ctl_printf(e, "%s\n", answer + 1);
+    return ctl->prints_json
+               ? ctl_print_json(json_pack("{sbss}", "reloaded", 1, "message", answer + 1), e)
+               : ctl_printf(e, "%s\n", answer + 1);
 }

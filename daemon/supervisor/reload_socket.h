@@ -24,6 +24,6 @@ void reload_socket_remove(const char *dir);
  * see it. After RELOAD_DONE, the client waits up to 2 s until `client` is closed. */
 bool reload_socket_answer(int client, enum reload_answer answer, const char *text);
 
-run_fn reload_run;
+run_fn reload_command_run;
 
 #endif

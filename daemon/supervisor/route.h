@@ -7,20 +7,20 @@
 #include "supervisor/process/resource.h"
 #include "supervisor/route_cache.h"
 
-enum { ROUTE_WHY_SIZE = sizeof((struct attach_runner_report){0}).why + 64 };
+enum { ROUTE_WHY_SIZE = sizeof((struct attach_runner_report){0}).error_text + 64 };
 
 struct route {
     struct resource resource;
     struct attach attach;
     struct route_cache cache;
     struct subprocess runner;
-    pid_t group;                          /* the process group of the running call; 0 if none */
+    pid_t script_process_group;           /* the process group of the running call; 0 if none */
     struct attach_runner_command command; /* the last command to the runner */
-    mono_ms overdue_at;                   /* the runner has to report by then */
+    mono_ms report_deadline;              /* the runner has to report by then */
     /* why the last `where` and the last `move` failed */
-    char where_error[ROUTE_WHY_SIZE], move_error[ROUTE_WHY_SIZE];
+    char query_call_error[ROUTE_WHY_SIZE], move_error[ROUTE_WHY_SIZE];
     char unready_reason[ROUTE_WHY_SIZE]; /* the reported reason for not being ready; "" if none */
-    mono_ms away_since; /* when it was printed that the address is elsewhere; or 0 */
+    mono_ms routed_away_since; /* when it was printed that the address is elsewhere; or 0 */
 };
 
 /* Rejects options that conflict with --attach, or that need it. Returns 0, or an error. */

@@ -43,16 +43,17 @@ void route_cache_open(struct route_cache *m, const struct invocation *inv)
     *m = (struct route_cache){0};
     if (parent && strcmp(parent + strlen(PARENT), inv->args[0]) == 0) {
         m->dir = dir;
-        (void)snprintf(m->text, sizeof m->text, "here %016" PRIx64 "\n", hash_of_setup(inv));
-        m->is_here =
-            gate_read_file(dir, NAME, &stored) == 0 && strcmp(buf_str(&stored), m->text) == 0;
+        (void)snprintf(m->file_contents, sizeof m->file_contents, "here %016" PRIx64 "\n",
+                       hash_of_setup(inv));
+        m->is_routed_here = gate_read_file(dir, NAME, &stored) == 0 &&
+                            strcmp(buf_str(&stored), m->file_contents) == 0;
     }
     buf_done(&stored);
 }
 
 /* Writes the cache file if `is_here`, and otherwise removes it, which also works on a full disk.
  * Returns 0, or an error. */
-static int store(const struct route_cache *m, bool is_here)
+static int write_or_remove_cache_file(const struct route_cache *m, bool is_here)
 {
     struct buf text = BUF_INIT;
 
@@ -61,7 +62,7 @@ static int store(const struct route_cache *m, bool is_here)
         return fd_sync_dir(AT_FDCWD, m->dir);
     }
     int code = gate_make_directories(m->dir);
-    buf_put_str(&text, m->text);
+    buf_put_str(&text, m->file_contents);
     code = code ? code : gate_write_file(m->dir, NAME, &text);
     buf_done(&text);
     return code;
@@ -69,16 +70,16 @@ static int store(const struct route_cache *m, bool is_here)
 
 /* The main function of the subprocess: stores each new answer. It begins with the current answer,
  * which also removes a file about another host, script or address. */
-static void run(void *cache)
+static void cache_writer_main(void *cache)
 {
     const struct route_cache *m = cache;
-    bool is_here = m->is_here;
+    bool is_here = m->is_routed_here;
 
-    spawn_set_title(m->how, "exec-memo");
+    spawn_set_title(m->spawn_settings, "exec-memo");
     do {
         while (recv(SUBPROCESS_SOCKET, &is_here, sizeof is_here, MSG_DONTWAIT) > 0) {
         }
-        const int code = store(m, is_here);
+        const int code = write_or_remove_cache_file(m, is_here);
         if (code && is_here) {
             ctl_warn("lock",
                      "cannot write %s/" NAME ": %s. After a restart, this host needs an answer of "
@@ -92,17 +93,17 @@ void route_cache_update(struct route_cache *m, const struct spawn *how, bool is_
 {
     char none;
 
-    if (!m->dir || (m->how && m->is_here == is_here)) {
+    if (!m->dir || (m->spawn_settings && m->is_routed_here == is_here)) {
         return;
     }
-    m->how = how;
-    m->is_here = is_here;
-    if (subprocess_next(&m->writer, &none, sizeof none) == 0) {
+    m->spawn_settings = how;
+    m->is_routed_here = is_here;
+    if (subprocess_receive(&m->writer, &none, sizeof none) == 0) {
         subprocess_send(&m->writer, &is_here, sizeof is_here);
         return;
     }
-    subprocess_end(&m->writer);
-    const int code = subprocess_start(&m->writer, run, m);
+    subprocess_kill_and_reap(&m->writer);
+    const int code = subprocess_start(&m->writer, cache_writer_main, m);
     if (code) {
         ctl_warn("lock", "cannot store the answer of --attach: %s", err_text(code));
     }

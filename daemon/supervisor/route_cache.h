@@ -9,11 +9,11 @@
 #include "supervisor/process/subprocess.h"
 
 struct route_cache {
-    const char *dir; /* NULL if nothing is stored */
-    char text[32];   /* the file's contents, with a hash of the host, script and addresses */
-    bool is_here;    /* as read from the file, or as last sent to the subprocess */
+    const char *dir;        /* NULL if nothing is stored */
+    char file_contents[32]; /* the file's contents, with a hash of the host, script and addresses */
+    bool is_routed_here;    /* as read from the file, or as last sent to the subprocess */
     struct subprocess writer;
-    const struct spawn *how;
+    const struct spawn *spawn_settings;
 };
 
 void route_cache_open(struct route_cache *m, const struct invocation *inv);

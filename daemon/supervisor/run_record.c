@@ -10,17 +10,17 @@
 #include "client/output.h"
 #include "supervisor/uplink.h"
 
-struct admin_request record_request(const struct run_recorder *r, const char *command,
-                                    mono_ms deadline)
+struct admin_request record_build_request(const struct run_recorder *r, const char *command,
+                                          mono_ms deadline)
 {
     const mono_ms now = mono_now_ms();
     struct admin_request request = {.key = r->name,
-                                    .run = r->run,
+                                    .job_run = r->run,
                                     .timeout_ms =
-                                        (uint32_t)max_u64(mono_left(now, deadline), RETRY_MS)};
+                                        (uint32_t)max_u64(mono_ms_left(now, deadline), RETRY_MS)};
 
     (void)snprintf(request.command, sizeof request.command, "%s", command);
-    request.run.elapsed_ms = now - r->fired_at;
+    request.job_run.elapsed_ms = now - r->invoked_at;
     return request;
 }
 
@@ -29,7 +29,7 @@ struct admin_request record_request(const struct run_recorder *r, const char *co
 static void begin_request(struct run_recorder *r, enum record_request request, uint64_t timeout_ms)
 {
     r->request = request;
-    r->give_up_at = ctl_deadline(timeout_ms);
+    r->give_up_at = ctl_deadline_in(timeout_ms);
     r->retry = (struct retry){0};
 }
 
@@ -38,12 +38,12 @@ static int send_request(struct run_recorder *r, const struct resource_context *c
 {
     const bool begins = r->request == RECORD_BEGINS;
     struct admin_request request =
-        record_request(r, begins ? "begin-run" : "end-run", r->give_up_at);
-    const int code = client_open(c->ctl->socket, 0, &r->ctl.client, e);
+        record_build_request(r, begins ? "begin-run" : "end-run", r->give_up_at);
+    const int code = client_open(c->ctl->socket_path, 0, &r->ctl.client, e);
 
-    request.fence_set = begins;
+    request.has_fence = begins;
     request.fence = begins ? c->supervisor->tenure.deadline.fence : 0;
-    r->resource.due = ctl_deadline(request.timeout_ms + CTL_GRACE_MS);
+    r->resource.next_poll_at = ctl_deadline_in(request.timeout_ms + CTL_GRACE_MS);
     return code ? code : client_send(r->ctl.client, &request, 0, e);
 }
 
@@ -56,56 +56,60 @@ static int receive(struct run_recorder *r, const struct command *command, json_t
     int code = client_receive(r->ctl.client, 0, &reply, e);
 
     if (code) {
-        const bool waits = code == -RD_ETIMEOUT && mono_now_ms() < r->resource.due;
+        const bool waits = code == -RD_ETIMEOUT && mono_now_ms() < r->resource.next_poll_at;
 
         return waits ? 0 : command_fail_unanswered(&r->ctl, command, code, e);
     }
     code = command_handle_reply(&r->ctl, command, &reply, NULL, e);
-    *answer = code ? NULL : client_json(&reply);
+    *answer = code ? NULL : client_parse_reply(&reply);
     admin_reply_done(&reply);
-    return code || *answer ? code : command_fail_unreadable(&r->ctl, e);
+    return code || *answer ? code : command_fail_invalid_json(&r->ctl, e);
 }
 
 /* Sends the current request or polls for its answer, and retries after transient errors. Returns
  * true when the request is over, with *answer or with the resource's error. */
-static bool exchange(struct run_recorder *r, const struct resource_context *c, json_t **answer)
+static bool advance_request(struct run_recorder *r, const struct resource_context *c,
+                            json_t **answer)
 {
     struct ctl_error *e = &r->resource.error;
 
     if (!r->ctl.client && mono_now_ms() < r->retry.at) {
         return false;
     }
-    const int code = r->ctl.client ? receive(r, c->inv->command, answer, e) : send_request(r, c, e);
+    const int code =
+        r->ctl.client ? receive(r, c->invocation->command, answer, e) : send_request(r, c, e);
     if (code || *answer) {
         client_close(&r->ctl.client);
-        r->resource.due = retry_later(&r->retry, mono_now_ms(), RETRY_MS, RETRY_MS);
+        r->resource.next_poll_at = retry_later(&r->retry, mono_now_ms(), RETRY_MS, RETRY_MS);
     }
     r->resource.fds[0] = client_fd(r->ctl.client);
-    return *answer || (code && (!uplink_is_transient(code) || r->retry.at >= r->give_up_at));
+    return *answer || (code && (!uplink_is_transient_error(code) || r->retry.at >= r->give_up_at));
 }
 
 /* ---- The resource ---- */
 
-static void start(struct resource *resource, struct resource_context *c)
+static void begin_recording_start(struct resource *resource, struct resource_context *c)
 {
     struct run_recorder *r = resource->self;
 
-    r->is_stopped = false;
+    r->is_stop_requested = false;
     begin_request(r, RECORD_BEGINS,
-                  mono_left(mono_now_ms(), deadline_term_at(&c->supervisor->tenure.deadline)) / 2);
+                  mono_ms_left(mono_now_ms(), deadline_term_at(&c->supervisor->tenure.deadline)) /
+                      2);
 }
 
 /* Begins to record the end of the run. If the request for the start is still pending, its answer is
  * awaited first, because raftd may record that start. */
-static void stop(struct resource *resource, struct resource_context *c)
+static void begin_recording_end(struct resource *resource, struct resource_context *c)
 {
     struct run_recorder *r = resource->self;
     const struct job *j = &c->job;
 
-    r->is_stopped = true;
-    if (r->has_begun) {
-        r->run.status = (uint32_t)c->supervisor->outcome.status;
-        r->run.not_started = !j->gone || j->start_errno || j->exec_errno || j->late;
+    r->is_stop_requested = true;
+    if (r->is_start_recorded) {
+        r->run.exit_status = (uint32_t)c->supervisor->outcome.status;
+        r->run.not_started =
+            !j->all_processes_gone || j->start_errno || j->exec_errno || j->missed_start_deadline;
         begin_request(r, RECORD_ENDS, c->ctl->timeout_ms);
     } else if (r->request == RECORD_IDLE) {
         (void)resource_report(resource, EVENT_DOWN);
@@ -117,16 +121,16 @@ static void handle_start_answer(struct run_recorder *r, struct resource_context 
 {
     const struct deadline *d = &c->supervisor->tenure.deadline;
 
-    r->has_begun = answer_is(answer, "verdict", "due");
-    if (r->is_stopped) {
-        stop(&r->resource, c);
-    } else if (r->has_begun && mono_now_ms() + RETRY_MS >= deadline_term_at(d)) {
-        r->has_begun = false;
+    r->is_start_recorded = answer_text_equals(answer, "verdict", "due");
+    if (r->is_stop_requested) {
+        begin_recording_end(&r->resource, c);
+    } else if (r->is_start_recorded && mono_now_ms() + RETRY_MS >= deadline_term_at(d)) {
+        r->is_start_recorded = false;
         (void)ctl_fail(&r->resource.error, -RD_ETIMEOUT,
                        "raftd answered too late for the lease: raise --ttl");
         (void)resource_report_error(&r->resource, EVENT_FAILED);
     } else if (answer) {
-        (void)resource_report(&r->resource, r->has_begun ? EVENT_UP : EVENT_ENDS);
+        (void)resource_report(&r->resource, r->is_start_recorded ? EVENT_UP : EVENT_ENDS);
     } else {
         (void)resource_report_error(&r->resource, EVENT_FAILED);
     }
@@ -139,23 +143,23 @@ static void handle_end_answer(struct run_recorder *r, struct resource_context *c
         ctl_warn("once", "the end of this run may not be recorded, so --retry may repeat it: %s",
                  r->resource.error.message);
     }
-    resource_report(&r->resource, EVENT_DOWN)->is_recorded = answer && !c->job.guardian_died;
+    resource_report(&r->resource, EVENT_DOWN)->is_exit_recorded = answer && !c->job.guardian_died;
 }
 
-static void turn(struct resource *resource, struct resource_context *c)
+static void poll_record_resource(struct resource *resource, struct resource_context *c)
 {
     struct run_recorder *r = resource->self;
     const bool begins = r->request == RECORD_BEGINS;
     json_t *answer = NULL;
 
-    if (r->request != RECORD_IDLE && exchange(r, c, &answer)) {
+    if (r->request != RECORD_IDLE && advance_request(r, c, &answer)) {
         r->request = RECORD_IDLE;
         if (begins) {
             handle_start_answer(r, c, answer);
         } else {
             handle_end_answer(r, c, answer);
         }
-        resource->due = r->request == RECORD_IDLE ? UINT64_MAX : 0;
+        resource->next_poll_at = r->request == RECORD_IDLE ? UINT64_MAX : 0;
         json_decref(answer);
     }
 }
@@ -163,16 +167,17 @@ static void turn(struct resource *resource, struct resource_context *c)
 void record_init(struct run_recorder *r, const struct ctl *ctl, const struct invocation *inv,
                  struct blob *name)
 {
-    static const struct resource_kind kind = {.start = start, .turn = turn, .stop = stop};
+    static const struct resource_kind kind = {
+        .start = begin_recording_start, .poll = poll_record_resource, .stop = begin_recording_end};
 
     *r = (struct run_recorder){.resource = {.kind = &kind, .self = r},
                                .ctl = *ctl,
                                .name = name,
-                               .run = {.every_ms = inv->number[OPT_EVERY],
+                               .run = {.period_ms = inv->number[OPT_EVERY],
                                        .monthly = inv->number[OPT_EVERY] == 0,
-                                       .fired_ms = mono_wall_ms(),
-                                       .retry = inv->set[OPT_RETRY]},
-                               .fired_at = mono_now_ms()};
+                                       .timer_fired_ms = mono_wall_ms(),
+                                       .retry = inv->given[OPT_RETRY]},
+                               .invoked_at = mono_now_ms()};
     entropy_fill(&r->run.id, sizeof r->run.id);
     r->run.id |= 1U;
 }

@@ -11,21 +11,21 @@ struct run_recorder {
     struct resource resource;
     struct ctl ctl;    /* with a connection of its own */
     struct blob *name; /* the name of the job; borrowed */
-    struct admin_run run;
-    mono_ms fired_at;
-    bool has_begun; /* raftd has confirmed that this process runs the job */
+    struct admin_job_run run;
+    mono_ms invoked_at;
+    bool is_start_recorded; /* raftd has confirmed that this process runs the job */
 
     enum record_request request; /* the current request, which is repeated until answered */
     mono_ms give_up_at;
     struct retry retry;
-    bool is_stopped;
+    bool is_stop_requested;
 };
 
 void record_init(struct run_recorder *r, const struct ctl *ctl, const struct invocation *inv,
                  struct blob *name);
 
 /* Returns a request to raftd about this run of the job, which raftd has to answer by `deadline`. */
-struct admin_request record_request(const struct run_recorder *r, const char *command,
-                                    mono_ms deadline);
+struct admin_request record_build_request(const struct run_recorder *r, const char *command,
+                                          mono_ms deadline);
 
 #endif

@@ -11,13 +11,15 @@
 
 struct service {
     struct systemd systemd;
-    const char *dir; /* the runtime directory (units/gate.h); NULL outside raftd-lock@NAME */
+    const char
+        *runtime_dir; /* the runtime directory (units/gate.h); NULL outside raftd-lock@NAME */
     const struct addresses *addresses;
-    uint64_t entered; /* the queue entry's revision in the record; 0 if there is no record */
-    bool has_resources;
-    enum phase phase;
-    bool is_outdated; /* the record has to be rewritten after a reload */
-    char remark[700]; /* a remark on the lock file for the status; "" if none */
+    uint64_t
+        recorded_entry_revision; /* the queue entry's revision in the record; 0 if there is no record */
+    bool record_lists_resources;
+    enum supervisor_phase phase;
+    bool is_record_outdated; /* the record has to be rewritten after a reload */
+    char status_remark[700]; /* a remark on the lock file for the status; "" if none */
 };
 
 /* Detects whether raftctl runs as raftd-lock@NAME, and then kills what an earlier holder has left.
@@ -30,6 +32,6 @@ void service_update(struct service *s,
 
 /* Replaces `inv` by the command line in the clean-up record, which has --lease and --fence. Returns
  * false if there is no valid record. */
-bool service_read_record(const struct service *s, struct invocation *inv);
+bool service_read_clean_up_record(const struct service *s, struct invocation *inv);
 
 #endif

@@ -31,23 +31,24 @@ static const char long_options[] =
 enum { DEPTH_MAX = 16 }; /* maximum nesting of wrappers and shells */
 
 struct command_scan {
-    bool is_service;  /* the command is meant to keep running */
-    bool may_kill;    /* raftctl may signal the processes of other users */
-    bool has_systemd; /* systemd moves a login session to a control group of its own */
+    bool is_service;           /* the command is meant to keep running */
+    bool may_kill_other_users; /* raftctl may signal the processes of other users */
+    bool has_systemd;          /* systemd moves a login session to a control group of its own */
     uint32_t depth;
-    struct buf stopped; /* the names of the services that the shell line has stopped so far */
-    struct buf refusal; /* the first reason to refuse the command */
+    struct buf
+        stopped_services; /* the names of the services that the shell line has stopped so far */
+    struct buf refusal;   /* the first reason to refuse the command */
 };
 
 struct command_argv { /* one command */
     char *const *argv;
-    bool is_main; /* the program itself, and not a preparation or cleanup in a shell line */
+    bool is_main_program; /* the program itself, and not a preparation or cleanup in a shell line */
 };
 
 /* ---- Words ---- */
 
 /* Returns true if `word` is in the space-separated `list`. `word` may be NULL. */
-static bool is_in(const char *list, const char *word)
+static bool is_in_word_list(const char *list, const char *word)
 {
     const size_t size = word ? strlen(word) : 0;
 
@@ -59,7 +60,7 @@ static bool is_in(const char *list, const char *word)
     return false;
 }
 
-static const char *name_of(const char *path)
+static const char *path_basename(const char *path)
 {
     const char *slash = strrchr(path, '/');
 
@@ -76,7 +77,8 @@ static char *const *skip_options(char *const *word, const char *letters)
         if (strcmp(option, "--") == 0) {
             break;
         }
-        word += *word && (option[1] == '-' ? is_in(long_options, option) : letter && !letter[1]);
+        word += *word &&
+                (option[1] == '-' ? is_in_word_list(long_options, option) : letter && !letter[1]);
     }
     return word;
 }
@@ -87,7 +89,7 @@ static char *const *find_option(char *const *word, char *const *end, const char 
                                 const char *long_forms)
 {
     for (; *word && word != end; word++) {
-        if (is_in(long_forms, *word) ||
+        if (is_in_word_list(long_forms, *word) ||
             (**word == '-' && (*word)[1] != '-' && strpbrk(*word, letters))) {
             return word;
         }
@@ -100,8 +102,8 @@ static bool is_assignment(const char *word)
     return word[strcspn(word, "=/ ")] == '=';
 }
 
-static void refuse(struct command_scan *s, const char *program, const char *verb,
-                   const char *reason, const char *remedy)
+static void record_unstoppable_command(struct command_scan *s, const char *program,
+                                       const char *verb, const char *reason, const char *remedy)
 {
     if (!s->refusal.size) {
         buf_printf(&s->refusal,
@@ -113,9 +115,9 @@ static void refuse(struct command_scan *s, const char *program, const char *verb
 /* ---- Clients of a daemon ---- */
 
 static const struct daemon_client {
-    const char *names, *letters; /* as for skip_options() */
-    const char *starts;          /* the verbs that start a service */
-    const char *runs;            /* the verbs that run any command, which a job may do */
+    const char *program_names, *options_with_value; /* as for skip_options() */
+    const char *start_verbs;                        /* the verbs that start a service */
+    const char *run_command_verbs; /* the verbs that run any command, which a job may do */
     const char *remedy;
     bool has_verb_last; /* as in `service NAME start` */
 } clients[] = {
@@ -132,24 +134,25 @@ static const struct daemon_client {
  * Records each service that is stopped. */
 static bool is_restart(struct command_scan *s, const char *verb, const char *service)
 {
-    if (service && is_in("stop", verb)) {
-        buf_printf(&s->stopped, " %s", service);
+    if (service && is_in_word_list("stop", verb)) {
+        buf_printf(&s->stopped_services, " %s", service);
     }
-    return !s->is_service && is_in("start", verb) && is_in(buf_str(&s->stopped), service);
+    return !s->is_service && is_in_word_list("start", verb) &&
+           is_in_word_list(buf_str(&s->stopped_services), service);
 }
 
 /* Checks a client of a daemon, such as systemctl or docker, and refuses it if it starts work
  * outside raftctl. Returns true if the command is a request that ends at once. */
-static bool scan_client(struct command_scan *s, struct command_argv c,
-                        const struct daemon_client *client)
+static bool scan_daemon_client(struct command_scan *s, struct command_argv c,
+                               const struct daemon_client *client)
 {
     char *const *word = c.argv + 1;
     const char *last = NULL;
 
     /* The --user of systemctl takes no value. */
-    word = skip_options(word + is_in("--user", *word), client->letters);
-    if (is_in("container compose pod", *word)) {
-        word = skip_options(word + 1, client->letters);
+    word = skip_options(word + is_in_word_list("--user", *word), client->options_with_value);
+    if (is_in_word_list("container compose pod", *word)) {
+        word = skip_options(word + 1, client->options_with_value);
     }
     if (!*word) {
         return true;
@@ -158,19 +161,20 @@ static bool scan_client(struct command_scan *s, struct command_argv c,
         last = **operand == '-' ? last : *operand;
     }
     const char *verb = client->has_verb_last ? word[1] : word[0];
-    const bool enables = is_in("enable", verb) && find_option(c.argv, NULL, "", "--now");
-    const bool runs = is_in(client->runs, verb);
+    const bool enables = is_in_word_list("enable", verb) && find_option(c.argv, NULL, "", "--now");
+    const bool runs = is_in_word_list(client->run_command_verbs, verb);
 
     if (is_restart(s, verb, client->has_verb_last ? word[0] : last)) {
         return true;
     }
     /* A restart also starts a service that was stopped, and nothing stops it after a move. */
-    const bool restarts = s->is_service && *client->starts && is_in("restart", verb);
+    const bool restarts = s->is_service && *client->start_verbs && is_in_word_list("restart", verb);
 
-    if (enables || restarts || is_in(client->starts, verb)) {
-        refuse(s, name_of(*c.argv), enables ? "enable --now" : verb, OUTSIDE, client->remedy);
-    } else if (runs && c.is_main && s->is_service) {
-        refuse(s, name_of(*c.argv), verb, OUTSIDE, RUN_IT_THERE);
+    if (enables || restarts || is_in_word_list(client->start_verbs, verb)) {
+        record_unstoppable_command(s, path_basename(*c.argv), enables ? "enable --now" : verb,
+                                   OUTSIDE, client->remedy);
+    } else if (runs && c.is_main_program && s->is_service) {
+        record_unstoppable_command(s, path_basename(*c.argv), verb, OUTSIDE, RUN_IT_THERE);
     }
     return !runs;
 }
@@ -188,8 +192,8 @@ static void scan_ssh(struct command_scan *s, struct command_argv c)
         is_tunnel |= **word == '-' && strcspn(*word, "DLNRWw") <= strcspn(*word, letters) &&
                      strpbrk(*word, "DLNRWw");
     }
-    if (*command && !is_tunnel && c.is_main && s->is_service) {
-        refuse(s, "ssh", NULL, OUTSIDE, RUN_IT_THERE);
+    if (*command && !is_tunnel && c.is_main_program && s->is_service) {
+        record_unstoppable_command(s, "ssh", NULL, OUTSIDE, RUN_IT_THERE);
     }
 }
 
@@ -200,7 +204,7 @@ static bool scan_command(struct command_scan *s, struct command_argv c);
 
 /* Fills `argv` with the program and its arguments. Returns false at a here-document, after which
  * the text is data. */
-static bool read_arguments(struct script_step *step, char *argv[SCRIPT_WORDS_MAX + 1])
+static bool read_arguments(struct script_simple_command *step, char *argv[SCRIPT_WORDS_MAX + 1])
 {
     uint32_t count = 0;
     bool has_document = false;
@@ -208,11 +212,11 @@ static bool read_arguments(struct script_step *step, char *argv[SCRIPT_WORDS_MAX
     for (uint32_t i = 0; i < step->count; i++) {
         char *word = step->words[i];
 
-        if (is_in("< > >> >& <& &> << >|", word)) {
-            has_document |= is_in("<<", word);
+        if (is_in_word_list("< > >> >& <& &> << >|", word)) {
+            has_document |= is_in_word_list("<<", word);
             i++;
-        } else if (count ||
-                   !(is_assignment(word) || is_in("! { do elif else if then until while", word))) {
+        } else if (count || !(is_assignment(word) ||
+                              is_in_word_list("! { do elif else if then until while", word))) {
             argv[count++] = word;
         }
     }
@@ -222,35 +226,36 @@ static bool read_arguments(struct script_step *step, char *argv[SCRIPT_WORDS_MAX
 
 /* Returns true if a command of a shell line does real work, and false for helpers such as cd, echo
  * or sleep. */
-static bool does_work(char *const *argv)
+static bool is_significant_command(char *const *argv)
 {
-    return argv[0] && !(is_in("exec", argv[0]) && !argv[1]) &&
-           !is_in(". : [ } cd done echo exit export fi for logger mkdir printf set sleep source "
-                  "tee test trap true ulimit umask wait",
-                  name_of(argv[0]));
+    return argv[0] && !(is_in_word_list("exec", argv[0]) && !argv[1]) &&
+           !is_in_word_list(
+               ". : [ } cd done echo exit export fi for logger mkdir printf set sleep source "
+               "tee test trap true ulimit umask wait",
+               path_basename(argv[0]));
 }
 
 /* Scans each command of a shell line, and returns true if all are requests that end at once. The
  * line's main command is the only one that does any work, or the one after `exec`. */
 static bool scan_line(struct command_scan *s, const char *line, bool is_main)
 {
-    struct script_step step;
+    struct script_simple_command step;
     char *argv[SCRIPT_WORDS_MAX + 1];
     uint32_t working = 0;
     bool is_request = true, is_code = true;
 
     for (const char *at = line; *at;) {
-        at = script_read_step(at, &step);
+        at = script_read_simple_command(at, &step);
         (void)read_arguments(&step, argv);
-        working += does_work(argv);
+        working += is_significant_command(argv);
     }
     for (const char *at = line; *at && is_code;) {
-        at = script_read_step(at, &step);
+        at = script_read_simple_command(at, &step);
         is_code = read_arguments(&step, argv);
-        if (does_work(argv)) {
+        if (is_significant_command(argv)) {
             is_request &= scan_command(
-                s,
-                (struct command_argv){argv, is_main && (working == 1 || is_in("exec", argv[0]))});
+                s, (struct command_argv){
+                       argv, is_main && (working == 1 || is_in_word_list("exec", argv[0]))});
         }
     }
     return is_request && working > 0;
@@ -260,15 +265,16 @@ static bool scan_shell(struct command_scan *s, struct command_argv c)
 {
     char *const *line = skip_options(c.argv + 1, "oO");
 
-    return *line && find_option(c.argv + 1, line, "c", "") && scan_line(s, *line, c.is_main);
+    return *line && find_option(c.argv + 1, line, "c", "") &&
+           scan_line(s, *line, c.is_main_program);
 }
 
 /* ---- Programs that run another command ---- */
 
 static const struct wrapper {
-    const char *names, *letters; /* as for skip_options() */
-    uint32_t operands;           /* the number of operands before the command */
-    bool changes_user;           /* also for an unprivileged caller */
+    const char *names, *options_with_value; /* as for skip_options() */
+    uint32_t operands_before_command;       /* the number of operands before the command */
+    bool changes_user;                      /* also for an unprivileged caller */
 } wrappers[] = {
     {"command dumb-init exec nohup prlimit setpriv setsid systemd-inhibit time tini unshare", "", 0,
      false},
@@ -288,48 +294,52 @@ static const struct wrapper {
 /* Returns true if the wrapper opens a scope or a login session. systemd moves those out of
  * raftctl's control group, so they would survive a kill of raftctl's unit. `runuser -u` and sudo
  * open no such session. */
-static bool leaves_group(char *const *argv, char *const *command)
+static bool wrapper_leaves_cgroup(char *const *argv, char *const *command)
 {
-    const char *name = name_of(*argv);
+    const char *name = path_basename(*argv);
 
-    return is_in("su pkexec", name) ||
-           (is_in("runuser", name) && find_option(argv, command, "l", "- --login")) ||
-           (is_in("systemd-run", name) && find_option(argv, command, "", "--scope"));
+    return is_in_word_list("su pkexec", name) ||
+           (is_in_word_list("runuser", name) && find_option(argv, command, "l", "- --login")) ||
+           (is_in_word_list("systemd-run", name) && find_option(argv, command, "", "--scope"));
 }
 
 static bool scan_wrapper(struct command_scan *s, struct command_argv c,
                          const struct wrapper *wrapper)
 {
-    const char *name = name_of(*c.argv);
-    char *const *command = skip_options(c.argv + 1, wrapper->letters);
+    const char *name = path_basename(*c.argv);
+    char *const *command = skip_options(c.argv + 1, wrapper->options_with_value);
 
-    for (uint32_t i = 0; *command && (i < wrapper->operands || is_assignment(*command)); i++) {
+    for (uint32_t i = 0;
+         *command && (i < wrapper->operands_before_command || is_assignment(*command)); i++) {
         command++;
     }
     const bool takes_line =
-        is_in("su", name) || (is_in("flock", name) && is_in("-c", *command)) ||
-        (is_in("runuser", name) && !find_option(c.argv, command, "u", "--user"));
+        is_in_word_list("su", name) ||
+        (is_in_word_list("flock", name) && is_in_word_list("-c", *command)) ||
+        (is_in_word_list("runuser", name) && !find_option(c.argv, command, "u", "--user"));
     char *const *option = takes_line ? find_option(c.argv, NULL, "c", "--command") : NULL;
     const char *line = option ? option[1] : NULL;
 
     if (!line && !*command) {
         return true;
     }
-    const bool is_request = line ? scan_line(s, line, c.is_main)
-                                 : scan_command(s, (struct command_argv){command, c.is_main});
-    if (is_request || !c.is_main) {
+    const bool is_request =
+        line ? scan_line(s, line, c.is_main_program)
+             : scan_command(s, (struct command_argv){command, c.is_main_program});
+    if (is_request || !c.is_main_program) {
         return is_request;
     }
-    if (wrapper->changes_user && !s->may_kill) {
-        refuse(s, name, NULL, "runs its command as a user whom this user may not signal",
-               USE_SETPRIV);
-    } else if (leaves_group(c.argv, line ? option : command)) {
+    if (wrapper->changes_user && !s->may_kill_other_users) {
+        record_unstoppable_command(
+            s, name, NULL, "runs its command as a user whom this user may not signal", USE_SETPRIV);
+    } else if (wrapper_leaves_cgroup(c.argv, line ? option : command)) {
         if (s->is_service && s->has_systemd) {
-            refuse(s, name, NULL, "moves its command out of the control group of raftctl",
-                   USE_SETPRIV);
+            record_unstoppable_command(s, name, NULL,
+                                       "moves its command out of the control group of raftctl",
+                                       USE_SETPRIV);
         }
-    } else if (is_in("systemd-run run0", name)) {
-        refuse(s, name, NULL, OUTSIDE, USE_A_UNIT);
+    } else if (is_in_word_list("systemd-run run0", name)) {
+        record_unstoppable_command(s, name, NULL, OUTSIDE, USE_A_UNIT);
     }
     return false;
 }
@@ -338,28 +348,28 @@ static bool scan_wrapper(struct command_scan *s, struct command_argv c,
 
 static bool scan_program(struct command_scan *s, struct command_argv c)
 {
-    const char *name = name_of(*c.argv);
+    const char *name = path_basename(*c.argv);
 
-    if (is_in("sh ash bash dash ksh zsh", name)) {
+    if (is_in_word_list("sh ash bash dash ksh zsh", name)) {
         return scan_shell(s, c);
     }
     for (size_t i = 0; i < sizeof wrappers / sizeof wrappers[0]; i++) {
-        if (is_in(wrappers[i].names, name)) {
+        if (is_in_word_list(wrappers[i].names, name)) {
             return scan_wrapper(s, c, &wrappers[i]);
         }
     }
     for (size_t i = 0; i < sizeof clients / sizeof clients[0]; i++) {
-        if (is_in(clients[i].names, name)) {
-            return scan_client(s, c, &clients[i]);
+        if (is_in_word_list(clients[i].program_names, name)) {
+            return scan_daemon_client(s, c, &clients[i]);
         }
     }
     if (strstr(*c.argv, "/etc/init.d/") == *c.argv) {
         static const struct daemon_client script = {"", "", "start", "", USE_A_UNIT, false};
 
-        return scan_client(
+        return scan_daemon_client(
             s, (struct command_argv){(char *[]){*c.argv, c.argv[1], *c.argv, NULL}, true}, &script);
     }
-    if (is_in("ssh", name)) {
+    if (is_in_word_list("ssh", name)) {
         scan_ssh(s, c);
     }
     return false;
@@ -386,22 +396,22 @@ static bool may_kill_others(void)
     return syscall(SYS_capget, &header, sets) != 0 || sets[0].effective & 1U << CAP_KILL;
 }
 
-int unsupervised_check(const struct invocation *inv, bool is_service, struct ctl_error *e)
+int unsupervised_check_command(const struct invocation *inv, bool is_service, struct ctl_error *e)
 {
     if (options_allow_unsupervised(inv)) {
         return 0;
     }
     struct command_scan s = {.is_service = is_service,
-                             .may_kill = may_kill_others(),
+                             .may_kill_other_users = may_kill_others(),
                              .has_systemd = access("/run/systemd/system", F_OK) == 0};
     int code = 0;
 
-    (void)scan_command(&s, (struct command_argv){inv->rest, true});
+    (void)scan_command(&s, (struct command_argv){inv->program_argv, true});
     if (s.refusal.size) {
         code = ctl_fail(e, -RD_EINVALID, "%s. To run the command anyway, " OVERRIDE,
                         buf_str(&s.refusal));
     }
-    buf_done(&s.stopped);
+    buf_done(&s.stopped_services);
     buf_done(&s.refusal);
     return code ? code : script_lint_checks(inv, OVERRIDE, e);
 }

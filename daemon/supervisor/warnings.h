@@ -10,7 +10,7 @@
 void warnings_find(struct invocation *inv, bool is_for_systemd);
 /* Asks raftd for the members, for at most two seconds, and adds a warning if --prefer does not name
  * exactly one of them. Returns false if raftd has not answered. */
-bool warnings_ask_raftd(const struct ctl *ctl, struct invocation *inv);
+bool warnings_check_prefer_option(const struct ctl *ctl, struct invocation *inv);
 
 void warnings_print(const struct invocation *inv);
 /* Finds and prints the warnings. If there are scripts, this runs in a subprocess with a time limit,

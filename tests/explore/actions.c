@@ -82,7 +82,7 @@ static void hold_pre_vote(const host *h)
 
 static void outlast_r(host *h)
 {
-    wait_until(w.g.now + loyalty_short_ms(h->config.election_timeout_ms) + 1);
+    wait_until(w.g.now + loyalty_short_no_vote_ms(h->config.election_timeout_ms) + 1);
 }
 
 /* Without `timed`, all promises end first. */
@@ -91,7 +91,8 @@ static void time_out(host *h)
     mono_ms at = LEADS(h) ? w.g.now + T : raft_deadline(h->raft);
 
     EACH (x) {
-        at = options[O_timed] ? at : max_u64(at, max_u64(w.g.now + 2 * T, x->raft->vote_until));
+        at = options[O_timed] ? at
+                              : max_u64(at, max_u64(w.g.now + 2 * T, x->raft->vote_pending_until));
     }
     wait_until(at);
     run("tick %u", h->id);
@@ -147,13 +148,13 @@ static void transfer(host *h)
 /* A client takes each claim. With `releases` it is a holder, which stops for a hand-over. */
 static void take_claim(const host *h)
 {
-    const uint32_t claim = options[O_timed] ? raft_claim_to_issue(h->raft, w.g.now) : 0;
+    const uint32_t claim = options[O_timed] ? raft_issuable_claim_ms(h->raft, w.g.now) : 0;
 
     if (claim && w.g.now + claim > w.of[h->id].claim_until) {
         enter(h);
         w.of[h->id].claim_until = w.g.now + claim;
         run(options[O_releases] ? "held %u %u" : "claimed %u %u", h->id, claim);
-        if (options[O_releases] && !h->raft->grace_ms) {
+        if (options[O_releases] && !h->raft->holder_stop_grace_ms) {
             run("application %u grace=%u", h->id, T);
         }
     }
@@ -242,7 +243,7 @@ static void offer(enum kind kind, uint32_t a, uint64_t b, bool is_possible)
 
 static void offer_for_peer(const host *h, const host *x)
 {
-    const struct raft_membership *m = raft_in_force(h->raft);
+    const struct raft_membership *m = membership_in_force(h->raft);
     const struct raft_member *member = membership_find(m, x->id);
     const struct progress *p = peers_find(h->raft, x->id);
 
@@ -250,7 +251,7 @@ static void offer_for_peer(const host *h, const host *x)
     offer(RESEND, h->id, x->id, p && p->window_count);
     offer(PIECE, h->id, x->id, p && p->state == PROGRESS_SNAPSHOT);
     offer(TRANSFER, h->id, x->id, membership_is_voter(m, x->id));
-    offer(ADD, h->id, x->id, !member && !membership_tombstone(m, x->id, &x->config.store));
+    offer(ADD, h->id, x->id, !member && !membership_find_tombstone(m, x->id, &x->config.store_id));
     offer(PROMOTE, h->id, x->id, member && member->role == RAFT_LEARNER);
     offer(DEMOTE, h->id, x->id, membership_is_voter(m, x->id));
     offer(REMOVE, h->id, x->id, member);
@@ -278,12 +279,13 @@ static void offer_for_host(const host *h)
     offer(SAVE, h->id, 0, is_slow && !h->saves_count);
     offer(SAVED, h->id, 0, is_slow);
     offer(STALL, h->id, 0, is_slow && !r->disk_stalled);
-    offer(TRIM, h->id, 0, r->commit > h->state.index && r->commit <= r->saved && !h->piece.type);
+    offer(TRIM, h->id, 0,
+          r->commit > h->state.index && r->commit <= r->durable_index && !h->piece.type);
     offer(CRASH, h->id, 0, r->term);
     offer(WIPE, h->id, 0, r->term && role_in(&w.members, h) != RAFT_VOTER);
     offer(HINT, h->id, r->leader_contact.leader,
           r->leader_contact.leader && r->gone_leader != r->leader_contact.leader);
-    offer(RETIRE, h->id, 0, !r->retiring && !LEADS(h));
+    offer(RETIRE, h->id, 0, !r->is_shutting_down && !LEADS(h));
     offer(RELEASE, h->id, 0, r->claim_held_until);
     offer(WRITE, h->id, h->id, LEADS(h));
     offer(READ, h->id, w.commit, r->leader);

@@ -44,7 +44,7 @@ static void repair(host *h)
 {
     end_slowness(h);
     install(h);
-    if (h->raft->retiring) {
+    if (h->raft->is_shutting_down) {
         restart(h);
     }
     run("seed %u %u", h->id, h->id);
@@ -64,7 +64,7 @@ static void tick_next(raft_index goal)
     if (LEADS(next) && next->raft->log.last < goal) {
         run("propose %u goal", next->id);
     }
-    for (uint32_t i = 0; raft_snapshot_wanted(next->raft, i, &to); i++) {
+    for (uint32_t i = 0; raft_next_snapshot_receiver(next->raft, i, &to); i++) {
         run("piece %u->%u 0 1 last", next->id, to);
     }
     safety_check(next);

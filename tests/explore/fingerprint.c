@@ -37,27 +37,27 @@ void fingerprint_init(void)
 {
     MASK(of_core, raft,
         /* Constant, or it follows from the log and the disk: */
-        X(config) X(prng) X(mesh) X(fx) X(log.base.membership) X(log.ring) X(log.ring_capacity)
-        X(log.ring_head) X(log.cached) X(log.cached_bytes) X(log.runs) X(log.runs_count)
-        X(log.runs_capacity) X(memberships) X(memberships_count) X(memberships_capacity) X(changes)
-        X(changes_capacity) X(peers_capacity) X(reads_capacity) X(applied_before) X(term_start)
+        X(config) X(prng) X(mesh) X(fx) X(log.base.membership) X(log.cached_entries) X(log.ring_capacity)
+        X(log.ring_head) X(log.cached_count) X(log.cached_bytes) X(log.term_ranges) X(log.ranges_count)
+        X(log.ranges_capacity) X(memberships) X(memberships_count) X(memberships_capacity) X(membership_indexes)
+        X(membership_index_capacity) X(peers_capacity) X(reads_capacity) X(applied_at_restart) X(term_start_index)
         /* The functions below count it, where it matters: */
-        X(state) X(leader) X(vote) X(commit) X(votes) X(votes_count) X(pre_votes) X(peers) X(reads)
-        X(transfer) X(seq) X(round_start_seq) X(leader_contact.at) X(leader_contact.leader) X(gone_leader) X(refuse_until)
-        X(vote_until) X(election_deadline) X(heartbeat_deadline) X(claim_issued_until) X(claim_held_until)
-        X(claims_given) X(claims_received) X(claims_before)
+        X(state) X(leader) X(vote) X(commit) X(votes) X(votes_count) X(pre_vote_rounds) X(peers) X(reads)
+        X(transfer) X(seq) X(vote_round_start_seq) X(leader_contact.heard_at) X(leader_contact.leader) X(gone_leader) X(refuse_votes_until)
+        X(vote_pending_until) X(election_deadline) X(heartbeat_deadline) X(claim_issued_until) X(claim_held_until)
+        X(claims_given) X(claims_received) X(earlier_claims_end)
         /* Left out: */
-        X(now) X(seq_start) X(saves_taken) X(saves_done) X(hard_taken) X(takeover_ms) X(timing)
-        X(leader_contact.term) X(led_until) X(transfer_failed) X(transfer_failed_at)
-        X(leader_since) X(commit_moved) X(commit_notice_deadline) X(round_after) X(round_at))
-    MASK(of_transfer, transfer, X(seq) X(deadline) X(waits_until) X(claims_end) X(stop_began) X(stop_by))
+        X(now) X(initial_seq) X(saves_started) X(saves_done) X(hard_state_save_number) X(takeover_timeout_ms) X(timing)
+        X(leader_contact.term) X(led_until) X(failed_transfer_target) X(transfer_failed_at)
+        X(leader_since) X(commit_advanced_at) X(commit_notice_deadline) X(next_read_round_at) X(last_heartbeat_round_at))
+    MASK(of_transfer, transfer_state, X(timeout_now_seq) X(deadline) X(waits_until) X(claims_end_at) X(holder_stop_began_at) X(holder_stop_deadline))
     MASK(of_peer, progress,
-        X(address) X(state) X(next) X(probed) X(probed_seq) X(commit_sent) X(ack_seq) X(ack_stamp)
-        X(contact) X(link_down_seq) X(had_all_at) X(removal_sent_seq) X(window_count)
+        X(address) X(state) X(next) X(probe_prev_index) X(probe_first_seq) X(commit_sent) X(ack_seq) X(acked_sent_at)
+        X(last_reply_at) X(link_down_seq) X(caught_up_as_of) X(removal_sent_seq) X(window_count)
         /* Left out: */
-        X(answer_ms) X(unanswered_heartbeats) X(progressed_at) X(append_ms) X(round_last) X(round_began) X(round_from)
-        X(round_took) X(round_size) X(leaving_until) X(window) X(window_head) X(window_bytes))
-    MASK(of_read, pending_read, X(token) X(stamp) X(need_seq))
+        X(round_trip_ms) X(unanswered_heartbeats) X(progressed_at) X(append_latency_ms) X(catch_up_end_index) X(catch_up_began_at) X(catch_up_start_index)
+        X(last_catch_up_ms) X(last_catch_up_entries) X(removal_notice_deadline) X(inflight_window) X(window_head) X(window_bytes))
+    MASK(of_read, pending_read, X(token) X(request_sent_at) X(required_ack_seq))
     MASK(of_message, raft_msg, X(cluster) X(seq) X(stamp) X(hint) X(hold_ms) X(entries) X(data))
 }
 /* clang-format on */
@@ -98,25 +98,27 @@ static uint64_t until(mono_ms at)
 static uint64_t hash_message(const struct raft_msg *m)
 {
     return MIX(masked(&of_message, m), m->reject ? m->hint : 0, until(w.g.now + m->hold_ms),
-               age(m->stamp, T), m->entries_count ? m->entries[m->entries_count - 1].chain : 0);
+               age(m->stamp, T),
+               m->entries_count ? m->entries[m->entries_count - 1].chain_hash : 0);
 }
 
 /* Whether it answers matters only while a change or a hand-over can still come. */
 static uint64_t hash_peer(const struct raft *r, const struct progress *p)
 {
-    const struct raft_membership *m = raft_in_force(r);
+    const struct raft_membership *m = membership_in_force(r);
     const bool may_move = w.left[O_transfers] || w.left[O_stalls] || r->transfer.phase;
     bool may_change = false;
 
     for (uint32_t i = O_adds; i <= O_dismissals; i++) {
-        may_change |= w.left[i] || (options[O_adds] && membership_voters(m) < m->members_count);
+        may_change |=
+            w.left[i] || (options[O_adds] && membership_voter_count(m) < m->members_count);
     }
-    return MIX(masked(&of_peer, p), p->state == PROGRESS_PROBE ? p->probed : p->match,
-               p->state == PROGRESS_SNAPSHOT, p->removal_sent_seq != 0, age(p->ack_stamp, T),
+    return MIX(masked(&of_peer, p), p->state == PROGRESS_PROBE ? p->probe_prev_index : p->match,
+               p->state == PROGRESS_SNAPSHOT, p->removal_sent_seq != 0, age(p->acked_sent_at, T),
                may_move && progress_heard_within(p, 3 * r->config.heartbeat_ms + 1, w.g.now),
                may_change && progress_heard_within(p, T, w.g.now),
-               may_change && !membership_is_voter(m, p->id) && w.g.now < p->had_all_at + T,
-               r->reads_count && p->ack_seq >= r->reads->need_seq);
+               may_change && !membership_is_voter(m, p->id) && w.g.now < p->caught_up_as_of + T,
+               r->reads_count && p->ack_seq >= r->reads->required_ack_seq);
 }
 
 /* Equal messages that wait for the disk count once. */
@@ -136,20 +138,21 @@ static uint64_t hash_slow_disk(const host *h)
         sum += first == i ? hashes[i] : 0;
     }
     return MIX(sum, h->saves_count, h->raft->state, save_hard_is_durable(h->raft),
-               h->disk.base.index, last ? last->chain : 0);
+               h->disk.base.index, last ? last->chain_hash : 0);
 }
 
 static uint64_t hash_times(const host *h)
 {
     const struct raft *r = h->raft;
 
-    return MIX(age(r->leader_contact.at, 2 * T), r->leader_contact.leader, r->gone_leader,
-               until(r->refuse_until), until(r->vote_until),
-               until(LEADS(h) ? r->heartbeat_deadline : r->election_deadline),
-               until(r->claim_issued_until), until(r->claim_held_until),
-               until(claims_allowed_from(r)),
-               options[O_releases] ? MIX(until(r->claims_given.until), until(r->claims_before)) : 0,
-               until(w.of[h->id].claim_until));
+    return MIX(
+        age(r->leader_contact.heard_at, 2 * T), r->leader_contact.leader, r->gone_leader,
+        until(r->refuse_votes_until), until(r->vote_pending_until),
+        until(LEADS(h) ? r->heartbeat_deadline : r->election_deadline),
+        until(r->claim_issued_until), until(r->claim_held_until), until(claims_allowed_from(r)),
+        options[O_releases] ? MIX(until(r->claims_given.expires_at), until(r->earlier_claims_end))
+                            : 0,
+        until(w.of[h->id].claim_until));
 }
 
 /* `idle` is for a host that awaits no answer. It leaves out what its next timeout or resend
@@ -159,7 +162,8 @@ static void hash_host(const host *h)
     const struct raft *r = h->raft;
     const bool asks_twice =
         options[O_late] || options[O_repeats] || options[O_slow] || options[O_wide];
-    uint64_t busy = MIX(r->state, r->leader, r->state == RAFT_PRE_CANDIDATE && r->pre_votes % 2);
+    uint64_t busy =
+        MIX(r->state, r->leader, r->state == RAFT_PRE_CANDIDATE && r->pre_vote_rounds % 2);
     uint64_t idle = MIX(
         masked(&of_core, r), LEADS(h), asks_twice ? r->vote : r->vote != 0,
         LEADS(h) || options[O_trims] ? r->commit : 0, options[O_reads] ? r->leader : 0, h->disks,
@@ -177,8 +181,9 @@ static void hash_host(const host *h)
         idle = MIX(idle, masked(&of_read, x), x->from ? 0 : x->token);
     }
     if (r->transfer.phase) {
-        idle = MIX(idle, masked(&of_transfer, &r->transfer), !r->transfer.seq, !r->transfer.stop_by,
-                   until(transfer_deadline(r)), until(r->transfer.claims_end));
+        idle = MIX(idle, masked(&of_transfer, &r->transfer), !r->transfer.timeout_now_seq,
+                   !r->transfer.holder_stop_deadline, until(transfer_deadline(r)),
+                   until(r->transfer.claims_end_at));
     }
     w.of[h->id].idle = options[O_timed] ? MIX(idle, busy, hash_times(h)) : idle;
     w.of[h->id].busy = busy;
@@ -209,8 +214,9 @@ static uint64_t hash_queued(const struct raft_msg *m)
     for (const struct raft_msg *x = w.g.queue; x < m && !IS_HELD(m); x++) {
         place += !IS_HELD(x) && x->from == m->from && x->to == m->to;
     }
-    return MIX(hash_message(m), place, w.of[issuer].busy, answers_since(r, m, r->round_start_seq),
-               p && m->seq >= p->probed_seq, r->reads_count && m->seq >= r->reads->need_seq,
+    return MIX(hash_message(m), place, w.of[issuer].busy,
+               is_reply_after_seq(r, m, r->vote_round_start_seq), p && m->seq >= p->probe_first_seq,
+               r->reads_count && m->seq >= r->reads->required_ack_seq,
                r->state == RAFT_CANDIDATE ? w.leader_of[r->term] : 0);
 }
 

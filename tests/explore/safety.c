@@ -20,7 +20,8 @@ void check_fail(const char *expr, const char *file, int line, const char *functi
 
 static bool has_committed(const struct rlog *l, raft_index index)
 {
-    return index < l->base.index || (index <= l->last && rlog_chain(l, index) == w.chain[index]);
+    return index < l->base.index ||
+           (index <= l->last && rlog_chain_hash_at(l, index) == w.chain[index]);
 }
 
 /* The token of a read is the commit index at its start. */
@@ -29,25 +30,25 @@ void safety_observe(const host *h)
     const struct raft *r = h->raft;
 
     rd_assert(r->log.last < NUMBERS_MAX && r->term < NUMBERS_MAX);
-    w.is_refused |= h->fx.request_code || h->fx.propose_code;
+    w.is_refused |= h->fx.request_error || h->fx.propose_code;
     if (LEADS(h)) {
         require(!w.leader_of[r->term] || w.leader_of[r->term] == h->id,
                 "invariant 1: a term has two leaders");
         w.leader_of[r->term] = (uint8_t)h->id;
         w.newest_led = max_u64(w.newest_led, r->term);
     }
-    require(!h->fx.diverged, "diverged: a node has to stop");
+    require(!h->fx.has_log_diverged, "diverged: a node has to stop");
     require(has_committed(&r->log, min_u64(r->commit, w.commit)),
             "invariant 10: two entries are committed at one index");
     while (w.commit < r->commit) {
         w.commit++;
-        w.chain[w.commit] = rlog_chain(&r->log, w.commit);
+        w.chain[w.commit] = rlog_chain_hash_at(&r->log, w.commit);
         w.committed_in[w.commit] = (uint8_t)r->term;
     }
     if (raft_membership_committed(r)->index > w.members.index) {
         w.members = *raft_membership_committed(r);
     }
-    for (const struct raft_read *x = h->fx.reads; x < h->fx.reads + h->fx.reads_count; x++) {
+    for (const struct raft_read_result *x = h->fx.reads; x < h->fx.reads + h->fx.reads_count; x++) {
         require(x->code || x->index >= x->token, "invariant 14: a read misses a committed entry");
     }
 }
@@ -61,7 +62,7 @@ static bool logs_match(const struct rlog *a, const struct rlog *b)
         at--;
     }
     return at < base || rlog_term(a, at) != rlog_term(b, at) ||
-           rlog_chain(a, at) == rlog_chain(b, at);
+           rlog_chain_hash_at(a, at) == rlog_chain_hash_at(b, at);
 }
 
 static void check_claim(const host *h, mono_ms at)

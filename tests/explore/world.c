@@ -80,7 +80,7 @@ enum raft_role role_in(const struct raft_membership *m, const host *h)
 {
     const struct raft_member *member = membership_find(m, h->id);
 
-    return member && uuid_equal(&member->store, &h->config.store) ? member->role : 0;
+    return member && uuid_equal(&member->store_id, &h->config.store_id) ? member->role : 0;
 }
 
 void enter(const host *h)
@@ -130,22 +130,23 @@ void install(host *h)
 /* The rules of node/admission.c for a removed node, and for an id with another data directory. */
 static bool admits(const host *h, const host *peer)
 {
-    const struct raft_membership *ours = raft_in_force(h->raft),
-                                 *theirs = raft_in_force(peer->raft);
+    const struct raft_membership *ours = membership_in_force(h->raft),
+                                 *theirs = membership_in_force(peer->raft);
     const struct raft_member *listed = membership_find(ours, peer->id);
-    const struct uuid *store = &peer->config.store;
+    const struct uuid *store = &peer->config.store_id;
 
     if (w.is_fair && !peers_find(h->raft, peer->id) &&
-        membership_tombstone(raft_membership_committed(h->raft), peer->id, store)) {
+        membership_find_tombstone(raft_membership_committed(h->raft), peer->id, store)) {
         return false;
     }
     if (!listed || role_in(ours, peer)) {
         return true;
     }
-    const raft_index added = role_in(theirs, peer) ? membership_find(theirs, peer->id)->session : 0;
-    return added > listed->session ||
-           (listed->session == ours->index && theirs->index > added && added > h->raft->commit &&
-            !membership_tombstone(ours, peer->id, store));
+    const raft_index added =
+        role_in(theirs, peer) ? membership_find(theirs, peer->id)->added_at_index : 0;
+    return added > listed->added_at_index ||
+           (listed->added_at_index == ours->index && theirs->index > added &&
+            added > h->raft->commit && !membership_find_tombstone(ours, peer->id, store));
 }
 
 /* Runs a command for one message of the queue. The search itself saves the time for the text. */

@@ -24,7 +24,7 @@
 #include "target.h"
 
 enum { LEASE = 7, OWN = 'p' };
-static const struct user confined = {.name = "user", .prefix = {OWN}};
+static const struct user confined = {.name = "user", .key_prefix = {OWN}};
 
 static struct buf packed(const ProtobufCMessage *message)
 {
@@ -38,10 +38,10 @@ static struct buf packed(const ProtobufCMessage *message)
 static void check_round_trip(const ProtobufCMessage *message)
 {
     struct buf text = BUF_INIT, why = BUF_INIT;
-    struct messages again = {0};
+    struct parsed_messages again = {0};
 
     transcode_out(message, &text);
-    rd_assert(transcode_size(message) == text.size);
+    rd_assert(transcode_json_size(message) == text.size);
     rd_assert(transcode_from_json(cursor_over(text.data, text.size), message->descriptor, 1, &again,
                                   &why) == 0);
     struct buf before = packed(message), after = packed(again.items[0]);
@@ -72,12 +72,12 @@ static bool is_same(const struct token *t, const json_t *value)
 static void compare_values(const struct token *t, const json_t *value)
 {
     rd_assert(is_same(t, value));
-    while (t->span > 1) {
-        const struct token *last = t + 1, *end = t + t->span;
+    while (t->subtree_token_count > 1) {
+        const struct token *last = t + 1, *end = t + t->subtree_token_count;
         size_t names = t->type == TOKEN_OBJECT;
 
-        while (last + names + last[names].span < end) {
-            last += names + last[names].span;
+        while (last + names + last[names].subtree_token_count < end) {
+            last += names + last[names].subtree_token_count;
         }
         value = names ? json_object_getn(value, last->text, last->size)
                       : json_array_get(value, t->size - 1);
@@ -91,7 +91,7 @@ static void check_scanner(const char *text, size_t size)
 {
     struct pool pool = {0};
     struct json_scan s = {
-        .text = cursor_over(text, size), .pool = &pool, .values_left = UINT32_MAX};
+        .input = cursor_over(text, size), .pool = &pool, .value_budget = UINT32_MAX};
     bool is_valid = scan_value(&s) == 0 && !scan_has_more(&s);
     json_error_t error;
     json_t *value = json_loadb(text, size, JSON_DECODE_ANY, &error);
@@ -112,12 +112,14 @@ static void check_scanner(const char *text, size_t size)
 static struct state_result apply(struct state *s, const struct blob *txn,
                                  struct state_answer *found)
 {
-    uint64_t index = state_index(s) + 1;
-    const struct state_command command = {
-        .request = {.node = 1, .incarnation = 1, .seq = index, .floor = index},
-        .quota = UINT64_MAX,
-        .txn = txn->data,
-        .txn_size = txn->size};
+    uint64_t index = state_applied_index(s) + 1;
+    const struct state_command command = {.request_id = {.origin_node = 1,
+                                                         .incarnation = 1,
+                                                         .seq = index,
+                                                         .lowest_pending_seq = index},
+                                          .quota_bytes = UINT64_MAX,
+                                          .txn = txn->data,
+                                          .txn_size = txn->size};
     struct buf entry = BUF_INIT;
     struct state_result result;
 
@@ -129,7 +131,7 @@ static struct state_result apply(struct state *s, const struct blob *txn,
 
 static void prepare(struct state *s, struct state_op op)
 {
-    struct blob *txn = state_txn_of(NULL, &op);
+    struct blob *txn = state_txn_encode_single(NULL, &op);
 
     rd_assert(apply(s, txn, NULL).code == 0);
     blob_unref(txn);
@@ -140,7 +142,7 @@ static struct state *state_with(const char *keys)
 {
     struct state *s = state_new();
 
-    state_set_history_bytes(s, 1 << 20);
+    state_set_history_limit(s, 1 << 20);
     prepare(s, (struct state_op){.type = STATE_OP_GRANT, .lease = LEASE, .ttl_s = 10});
     for (; *keys; keys += strlen(keys) + 1) {
         prepare(s, (struct state_op){.type = STATE_OP_PUT,
@@ -166,20 +168,20 @@ static void run(const char *keys, const struct blob *txn, bool writes, const str
     struct state_result result;
     uint64_t before = 0, after = 0;
 
-    state_each(s, NULL, 0, NULL, 0, sum_others, &before);
+    state_each_key(s, NULL, 0, NULL, 0, sum_others, &before);
     if (writes) {
         result = apply(s, txn, found);
     } else {
-        state_read(s, txn->data, txn->size, &result, found);
+        state_run_read_txn(s, txn->data, txn->size, &result, found);
     }
-    state_each(s, NULL, 0, NULL, 0, sum_others, &after);
+    state_each_key(s, NULL, 0, NULL, 0, sum_others, &after);
     rd_assert(result.code != -RD_EINVALID && (!user || before == after));
     for (uint32_t i = 0; user && i < found->keys_count; i++) {
-        rd_assert(answer_key(found, i).key[0] == OWN);
+        rd_assert(answer_key_at(found, i).key[0] == OWN);
     }
     buf_printf(seen, "%d %d", result.code, result.succeeded);
     for (uint32_t i = 0; i < found->steps_count; i++) {
-        buf_put_u64(seen, found->steps[i].count);
+        buf_put_u64(seen, found->steps[i].matched_count);
         buf_put_u8(seen, found->steps[i].succeeded);
     }
     answer_free(found);
@@ -193,21 +195,21 @@ static void check_txn(const Etcd__TxnRequest *request, const struct user *user, 
     struct buf seen = BUF_INIT, twin = BUF_INIT, bytes = BUF_INIT;
     struct pool pool = {0};
     struct state_txn_effects survey;
-    struct compiled c;
+    struct compiled_txn_info c;
     struct state *empty = state_new();
-    enum etcd_failure failure = compile_txn(
-        request, &(struct compile_setting){user, empty, 1, in_parts, &pool, &bytes}, &c);
+    enum etcd_failure failure =
+        compile_txn(request, &(struct compile_input){user, empty, 1, in_parts, &pool, &bytes}, &c);
     struct blob *txn = failure ? NULL : blob_copy(bytes.data, bytes.size);
 
     state_free(empty);
     pool_done(&pool);
     buf_done(&bytes);
     if (failure) {
-        rd_assert(etcd_error(failure).why && (user || failure != ETCD_DENIED));
+        rd_assert(etcd_failure_to_error(failure).why && (user || failure != ETCD_DENIED));
         return;
     }
     rd_assert(state_txn_inspect(txn->data, txn->size, &survey) == 0);
-    rd_assert(survey.writes == c.writes && !survey.revokes);
+    rd_assert(survey.writes == c.writes && !survey.revokes_lease);
     run("p\0pa\0p\xff\0o\xff\0q\0", txn, c.writes, user, &seen);
     if (user) {
         run("p\0pa\0p\xff\0\x01\0\xff\0", txn, c.writes, user, &twin);
@@ -239,17 +241,18 @@ static void check_keys(void *message, const ProtobufCMessageDescriptor *type)
 
 static void check_body(const struct etcd_method *method, const char *body, size_t size)
 {
-    uint32_t count_max = method->method.flags & METHOD_MANY ? GATEWAY_MESSAGES_MAX : 1;
+    uint32_t count_max = method->handler.flags & METHOD_MANY ? GATEWAY_MESSAGES_MAX : 1;
     struct buf why = BUF_INIT;
-    struct messages in = {0};
-    int code = transcode_from_json(cursor_over(body, size), method->request, count_max, &in, &why);
+    struct parsed_messages in = {0};
+    int code =
+        transcode_from_json(cursor_over(body, size), method->request_type, count_max, &in, &why);
 
     check_scanner(body, size);
     rd_assert(why.size ? code == -RD_EINVALID : code == 0 || code == -RD_ETOO_LARGE);
     rd_assert(code || (in.count > 0 && in.count <= count_max));
     for (uint32_t i = 0; code == 0 && i < in.count; i++) {
         check_round_trip(in.items[i]);
-        check_keys(in.items[i], method->request);
+        check_keys(in.items[i], method->request_type);
     }
     pool_done(&in.pool);
     buf_done(&why);
@@ -259,11 +262,11 @@ static void check_protobuf(const struct etcd_method *method, const uint8_t *data
 {
     struct pool pool = {0};
     struct call_error error = {0};
-    void *request = grpc_decode(data, size, method->request, &pool, &error);
+    void *request = grpc_decode(data, size, method->request_type, &pool, &error);
 
-    rd_assert(!request == (error.why != NULL) && pool.size <= 1024 + 256 * size);
+    rd_assert(!request == (error.why != NULL) && pool.allocated_bytes <= 1024 + 256 * size);
     if (request) {
-        check_keys(request, method->request);
+        check_keys(request, method->request_type);
     }
     pool_done(&pool);
 }
@@ -276,9 +279,9 @@ static void check_query(const uint8_t *data, size_t size)
 
     buf_put(&query, data, size);
     int code = v1_query_read(buf_str(&query), ~0U, &v1);
-    rd_assert(v1.why[0] ? code == -RD_EINVALID || code == -RD_ETOO_LARGE : code == 0);
+    rd_assert(v1.error_text[0] ? code == -RD_EINVALID || code == -RD_ETOO_LARGE : code == 0);
     if (code == 0) {
-        rd_assert(!native_check_prefix(r) && !native_check_after(r));
+        rd_assert(!native_check_prefix(r) && !native_check_start_revision(r));
         rd_assert(!r->ttl_ms || !native_check_ttl(r));
         rd_assert(!r->lease || !native_check_lease(r));
     }
@@ -298,8 +301,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     }
     buf_put(&path, data, (size_t)(blank - data));
-    const struct etcd_method *method = etcd_find(buf_str(&path));
-    if (method && method->method.run) {
+    const struct etcd_method *method = etcd_find_http_method(buf_str(&path));
+    if (method && method->handler.run) {
         check_body(method, (const char *)blank + 1, size - path.size - 1);
         check_protobuf(method, blank + 1, size - path.size - 1);
     }

@@ -101,8 +101,8 @@ static void read_back(const struct config *c)
     int fd = make_file(text, size, path);
     rd_assert(config_load(path, NULL, 0, &again, &errors, NULL) == 0 && errors.size == 0);
     (void)close(fd);
-    config_each_change(c, &again, on_change, NULL);
-    memcpy(again.origins, c->origins, sizeof again.origins);
+    config_each_changed_option(c, &again, on_change, NULL);
+    memcpy(again.option_origins, c->option_origins, sizeof again.option_origins);
     dump(&again, &text_again, &size_again);
     rd_assert(size == size_again && memcmp(text, text_again, size) == 0);
     free(text_again);

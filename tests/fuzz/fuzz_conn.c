@@ -83,7 +83,7 @@ static int put_together(struct buf *parts, const struct frame *part, size_t max,
     if (code <= 0) {
         return code ? code : PEER_IS_PART;
     }
-    code = whole.total == parts->size ? decode(&whole, out) : -RD_EPROTOCOL;
+    code = whole.total_size == parts->size ? decode(&whole, out) : -RD_EPROTOCOL;
     parts->size = 0;
     return code == PEER_IS_PART ? -RD_EPROTOCOL : code;
 }
@@ -104,8 +104,8 @@ static void hear_at_once(const uint8_t *data, size_t size, size_t max, struct he
         if (code == 0) {
             take(h, &msg);
         }
-        data += f.total;
-        size -= f.total;
+        data += f.total_size;
+        size -= f.total_size;
     }
     buf_done(&parts);
     bool is_tls = code == -RD_ETOO_LARGE && data[0] == 0x16 && data[1] == 0x03;
@@ -124,9 +124,9 @@ static void hear_from_socket(const uint8_t *data, size_t size, uint8_t mode, str
     conn_env_init(&env, base, &stats);
     rd_assert(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, fds) == 0);
     struct conn *c =
-        conn_accepted(&env, fds[0], (const struct sockaddr *)(const void *)&from, &ops, h);
+        conn_new_accepted(&env, fds[0], (const struct sockaddr *)(const void *)&from, &ops, h);
     if (mode & TRUSTED) {
-        conn_trust(c);
+        conn_allow_large_frames(c);
     }
     for (size_t at = 0; at < size && h->code == 0;) {
         size_t piece = mode & BY_BYTES ? 1 + (size_t)(data[at] & 15) : PIECE_MAX;
@@ -134,8 +134,8 @@ static void hear_from_socket(const uint8_t *data, size_t size, uint8_t mode, str
         rd_assert(send(fds[1], data + at, piece, MSG_NOSIGNAL) == (ssize_t)piece);
         at += piece;
         rd_assert(event_base_loop(base, EVLOOP_NONBLOCK) >= 0);
-        rd_assert(c->in.capacity <= 2 * CONN_BUFFER_SIZE + size);
-        rd_assert((mode & TRUSTED) || c->in.capacity <= FRAME_HELLO_MAX);
+        rd_assert(c->input.capacity <= 2 * CONN_BUFFER_SIZE + size);
+        rd_assert((mode & TRUSTED) || c->input.capacity <= FRAME_HELLO_MAX);
     }
     (void)close(fds[1]);
     rd_assert(event_base_loop(base, EVLOOP_NONBLOCK) >= 0);
@@ -157,18 +157,18 @@ static size_t put_all(struct queue *q, const struct buf *messages, struct lanes 
     struct frame f;
     size_t frames = 0;
 
-    for (size_t at = 0; at < messages->size; at += f.total) {
+    for (size_t at = 0; at < messages->size; at += f.total_size) {
         rd_assert(frame_parse(messages->data + at, messages->size - at, FRAME_PEER_MAX, &f, NULL) ==
                   1);
         rd_assert(peer_decode(&f, &msg) == 0);
-        enum queue_lane lane = queue_lane_of(&msg);
+        enum queue_lane lane = queue_choose_lane(&msg);
         size_t before = queue_bytes(q);
         bool fits = queue_put(q, &msg, QUEUE_MAX);
         rd_assert(fits || before > 0); /* an empty queue takes any frame */
-        rd_assert(queue_bytes(q) == before + (fits ? f.total : 0));
+        rd_assert(queue_bytes(q) == before + (fits ? f.total_size : 0));
         if (fits) {
-            buf_put(&in->bytes[lane], messages->data + at, f.total);
-            frame_add_head_crc(in->bytes[lane].data + in->bytes[lane].size - f.total);
+            buf_put(&in->bytes[lane], messages->data + at, f.total_size);
+            frame_add_head_crc(in->bytes[lane].data + in->bytes[lane].size - f.total_size);
             frames++;
         }
         peer_msg_done(&msg);
@@ -182,7 +182,8 @@ static size_t write_all(struct queue *q, size_t piece, struct buf *out)
     struct iovec iov[QUEUE_IOV_MAX];
     uint64_t frames = 0;
 
-    for (int count = queue_iov(q, SIZE_MAX, iov); count > 0; count = queue_iov(q, SIZE_MAX, iov)) {
+    for (int count = queue_fill_iov(q, SIZE_MAX, iov); count > 0;
+         count = queue_fill_iov(q, SIZE_MAX, iov)) {
         size_t left = piece;
         for (int i = 0; i < count && left > 0; i++) {
             size_t size = min_u64(iov[i].iov_len, left);
@@ -190,7 +191,7 @@ static size_t write_all(struct queue *q, size_t piece, struct buf *out)
             buf_put(out, iov[i].iov_base, size);
             left -= size;
         }
-        frames += queue_written(q, piece - left);
+        frames += queue_remove_written(q, piece - left);
     }
     rd_assert(queue_bytes(q) == 0);
     return (size_t)frames;
@@ -213,10 +214,10 @@ static void try_queue(const struct buf *messages, size_t piece)
     queue_init(&q);
     size_t frames = put_all(&q, messages, &in);
     rd_assert(write_all(&q, piece, &stream) == frames);
-    for (size_t at = 0; at < stream.size; at += f.total) {
+    for (size_t at = 0; at < stream.size; at += f.total_size) {
         rd_assert(frame_parse(stream.data + at, stream.size - at, FRAME_PEER_MAX, &f, NULL) == 1);
         rd_assert(peer_decode(&f, &msg) == 0);
-        buf_put(&out.bytes[queue_lane_of(&msg)], stream.data + at, f.total);
+        buf_put(&out.bytes[queue_choose_lane(&msg)], stream.data + at, f.total_size);
         peer_msg_done(&msg);
     }
     for (int lane = 0; lane < QUEUE_LANES; lane++) {

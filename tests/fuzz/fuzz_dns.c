@@ -60,28 +60,29 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     uint8_t choice = cursor_u8(&in);
     size_t value_size = (size_t)cursor_u8(&in) * 4;
     const uint8_t *value = cursor_bytes(&in, value_size);
-    struct dns_subject subject;
+    struct dns_query_target subject;
 
-    if (in.bad) {
+    if (in.has_overrun) {
         return 0;
     }
     const struct dns_holder holder = {
-        .finding = choice & 64U   ? (choice & 32U ? DNS_ONLY_BELOW : DNS_NO_HOLDER)
-                   : choice & 32U ? DNS_UNSURE
-                                  : DNS_FOUND,
-        .value = cursor_over(value, strnlen((const char *)value, value_size) +
-                                        (choice & 8U && memchr(value, 0, value_size))),
-        .name = "n1",
-        .address = addresses[choice % 4],
-        .ip = choice & 4U ? "10.0.0.2" : ""};
+        .status = choice & 64U   ? (choice & 32U ? DNS_ONLY_BELOW : DNS_NO_HOLDER)
+                  : choice & 32U ? DNS_UNSURE
+                                 : DNS_FOUND,
+        .lock_value = cursor_over(value, strnlen((const char *)value, value_size) +
+                                             (choice & 8U && memchr(value, 0, value_size))),
+        .member_name = "n1",
+        .member_address = addresses[choice % 4],
+        .member_ip = choice & 4U ? "10.0.0.2" : ""};
     struct dns_packet query = {.size = min_u64(in.left, DNS_PACKET_MAX)};
     memcpy(query.bytes, in.data, query.size);
     struct dns_request request = {.packet = query};
     if (dns_codec_parse(&request)) {
-        const int rcode = dns_zone_begin(&request, !(choice & 128U), &subject);
+        const int rcode = dns_zone_classify_query(&request, !(choice & 128U), &subject);
 
-        dns_codec_set_rcode(
-            &request, rcode == DNS_ZONE_ASK ? dns_zone_finish(&request, &subject, &holder) : rcode);
+        dns_codec_set_rcode(&request, rcode == DNS_ZONE_ASK
+                                          ? dns_zone_add_holder_records(&request, &subject, &holder)
+                                          : rcode);
     }
     check(&query, &request.packet);
     return 0;

@@ -78,7 +78,7 @@ static int parse(const uint8_t *data, size_t size, size_t max, struct frame *out
     rd_assert(frame_parse(exact, size, max, out, NULL) == code);
     rd_assert(code < 0 || need == need_expected);
     if (code == 1) { /* the frame borrows its bytes, so they have to stay valid */
-        rd_assert(out->total == need);
+        rd_assert(out->total_size == need);
         out->header = data + (out->header - exact);
         out->payload = data + (out->payload - exact);
     }
@@ -100,7 +100,7 @@ static void write_again(const uint8_t *data, const struct frame *f)
     if (f->flags) {
         frame_add_head_crc(b.data + 1);
     }
-    rd_assert(b.size == 1 + f->total && memcmp(b.data + 1, data, f->total) == 0);
+    rd_assert(b.size == 1 + f->total_size && memcmp(b.data + 1, data, f->total_size) == 0);
     buf_done(&b);
 }
 
@@ -120,12 +120,13 @@ static size_t take(const uint8_t *data, size_t size, size_t max, size_t piece)
     if (code != 1) {
         return 0;
     }
-    rd_assert(f.total == whole.total && f.header == whole.header && f.payload == whole.payload &&
-              f.header_size == whole.header_size && f.payload_size == whole.payload_size);
+    rd_assert(f.total_size == whole.total_size && f.header == whole.header &&
+              f.payload == whole.payload && f.header_size == whole.header_size &&
+              f.payload_size == whole.payload_size);
     rd_assert(f.header == data + FRAME_HEAD && f.payload == f.header + f.header_size &&
-              f.payload + f.payload_size == data + f.total);
+              f.payload + f.payload_size == data + f.total_size);
     write_again(data, &f);
-    return f.total;
+    return f.total_size;
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -36,7 +36,7 @@ static void send_raw(struct cursor c, bool in_pieces)
 
 static void begin(uint32_t id, struct cursor c)
 {
-    const char *path = etcd_methods[cursor_u8(&c) % PATHS].rpc;
+    const char *path = etcd_methods[cursor_u8(&c) % PATHS].grpc_path;
 
     send_begin(id, path, cursor_u8(&c) % 2 ? "hasleader true\ntoken t\n" : "");
 }

@@ -30,7 +30,7 @@ static struct {
 static void op_state(void *server, struct monitor_state *out)
 {
     (void)server;
-    *out = (struct monitor_state){.etag = room.etag, .is_known = true, .is_leader = true};
+    *out = (struct monitor_state){.etag = room.etag, .is_leader_known = true, .is_leader = true};
 }
 
 static bool op_put_lock_history(void *server, struct cursor name, struct buf *out)
@@ -69,17 +69,17 @@ static void open_room(void)
 {
     static char directory[] = "/tmp/raftd-fuzz-XXXXXX";
     static char address[80];
-    const struct monitor_ops ops = {.state = op_state,
+    const struct monitor_ops ops = {.get_leader_state = op_state,
                                     .put_leader = op_put,
-                                    .put_ready = op_put_ready,
+                                    .put_readiness = op_put_ready,
                                     .put_health = op_put_ready,
                                     .put_metrics = op_put,
                                     .put_overview = op_put,
                                     .put_history = op_put,
                                     .put_lock_history = op_put_lock_history,
                                     .overview_hash = op_mark,
-                                    .status = op_ask,
-                                    .members = op_ask,
+                                    .answer_status = op_ask,
+                                    .answer_members = op_ask,
                                     .check_lock = op_ask};
 
     (void)signal(SIGPIPE, SIG_IGN);
@@ -87,7 +87,7 @@ static void open_room(void)
     (void)snprintf(room.path, sizeof room.path, "%s/s", directory);
     (void)snprintf(address, sizeof address, "unix:%s", room.path);
     const struct monitor_config config = {
-        .listen_count = 1, .listen = {address}, .watchers_max = 4, .beat_ms = 100};
+        .listen_count = 1, .listen = {address}, .watchers_max = 4, .heartbeat_ms = 100};
     room.base = event_base_new();
     room.now = 1;
     room.etag = 1;

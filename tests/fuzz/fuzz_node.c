@@ -111,22 +111,22 @@ static void check_answers(struct world *w, const struct node_out *out)
 
 static void check_node(struct world *w)
 {
-    struct node_target targets[NODE_TARGETS_MAX];
-    struct node_public shown;
+    struct node_link_target targets[NODE_TARGETS_MAX];
+    struct node_status shown;
     struct raft_view v;
 
     raft_view_get(node_raft(w->node), &v);
     rd_assert(v.term >= w->view.term && v.commit >= w->view.commit);
-    rd_assert(state_index(node_state(w->node)) <= v.commit);
-    node_public_get(w->node, w->now, &shown);
+    rd_assert(state_applied_index(node_state(w->node)) <= v.commit);
+    node_status_get(w->node, w->now, &shown);
     rd_assert(shown.is_leader == (shown.lease_remaining_ms > 0));
-    rd_assert(node_targets(w->node, targets) <= NODE_TARGETS_MAX);
+    rd_assert(node_list_link_targets(w->node, targets) <= NODE_TARGETS_MAX);
     w->view = v;
 }
 
 static void end_turn(struct world *w)
 {
-    struct node_out *out = node_end(w->node);
+    struct node_out *out = node_end_turn(w->node);
 
     check_answers(w, out);
     if (out->fatal) {
@@ -142,7 +142,7 @@ static void end_turn(struct world *w)
 
 static void begin_turn(struct world *w)
 {
-    node_begin(w->node, w->now, 1700000000000 + w->now);
+    node_begin_turn(w->node, w->now, 1700000000000 + w->now);
 }
 
 /* Runs turns until there is nothing to do at once. */
@@ -171,7 +171,7 @@ static void make_hello_fit(const struct world *w, raft_id from, uint8_t how,
         hello->cluster = (struct uuid){.bytes = {0}};
         hello->empty = true;
         hello->bindings_count = 0;
-        memcpy(hello->member_list, founders, sizeof founders);
+        memcpy(hello->founder_list, founders, sizeof founders);
         (void)snprintf(hello->address, sizeof hello->address, "h%u:7400", from);
     }
 }
@@ -184,9 +184,9 @@ static void make_raft_fit(const struct world *w, raft_id from, uint8_t how, stru
     m->from = from;
     m->to = SELF;
     m->term = fits ? w->view.term + (how >> 1 & 1) : m->term;
-    m->index = fits && how & 4 ? w->view.last : m->index;
+    m->index = fits && how & 4 ? w->view.last_index : m->index;
     m->log_term = fits && how & 4 ? w->view.last_term : m->log_term;
-    m->chain = fits && how & 4 ? w->view.last_chain : m->chain;
+    m->chain = fits && how & 4 ? w->view.last_chain_hash : m->chain;
     m->session = how & 8 ? 1 : m->session;
 }
 
@@ -208,12 +208,12 @@ static void make_fit(const struct world *w, raft_id from, uint8_t how, struct pe
         msg->change_reply->seq = w->asked_change.seq;
         msg->change_reply->term = how & 2 ? w->view.term : msg->change_reply->term;
     } else if (msg->type == PEER_FORWARD && how & 1) {
-        msg->forward.request.node = from;
-        msg->forward.session = 1;
+        msg->forward.request.origin_node = from;
+        msg->forward.origin_session = 1;
     } else if (msg->type == PEER_CHANGE && how & 1) {
         msg->change->term = w->view.term;
     } else if (msg->type == PEER_LEASES && how & 1) {
-        msg->leases->process = PROCESS;
+        msg->leases->requester_process = PROCESS;
     }
 }
 
@@ -224,16 +224,16 @@ static void hear(struct world *w, raft_id from, struct peer_msg *msg)
     if (msg->type == PEER_HELLO) {
         if (node_hello_check(w->node, msg->hello, &refusal) == 0) {
             (void)node_hello_relation(w->node, msg->hello);
-            node_hello(w->node, msg->hello);
+            node_on_hello(w->node, msg->hello);
         } else {
             rd_assert(refusal.code < 0 && refusal.why[0]);
         }
         peer_msg_done(msg);
     } else if (msg->type == PEER_REFUSAL) {
-        node_refused(w->node, from, msg->refusal);
+        node_on_peer_refusal(w->node, from, msg->refusal);
         peer_msg_done(msg);
     } else {
-        node_message(w->node, from, msg);
+        node_on_message(w->node, from, msg);
     }
 }
 
@@ -274,7 +274,7 @@ static void hear_answer(struct world *w, struct cursor *in)
     msg.raft.commit = msg.raft.hint = msg.raft.hold_ms = 0;
     bool is_away = back & 128 && asked.to != 2; /* only one of them answers */
     if (msg.raft.type && !is_away) {
-        node_message(w->node, asked.to, &msg);
+        node_on_message(w->node, asked.to, &msg);
     }
 }
 
@@ -282,7 +282,7 @@ static void hear_answer(struct world *w, struct cursor *in)
 static void put_entry(struct buf *out)
 {
     struct state_txn *txn = mem_zalloc(sizeof *txn);
-    struct state_command command = {.quota = UINT64_MAX};
+    struct state_command command = {.quota_bytes = UINT64_MAX};
     struct buf bytes = BUF_INIT;
 
     txn->ops_count = 1;
@@ -313,7 +313,7 @@ static void put_piece(const struct world *w, unsigned number, raft_index index, 
     struct blob *members = membership_encode(raft_membership(node_raft(w->node)));
     const struct stream_head head = {.index = index,
                                      .term = w->view.term,
-                                     .chain = 5,
+                                     .chain_hash = 5,
                                      .revision = state_revision(s),
                                      .digest = state_digest(s),
                                      .membership_index = 1,
@@ -321,8 +321,8 @@ static void put_piece(const struct world *w, unsigned number, raft_index index, 
                                      .membership_size = members->size};
     stream_put_head(&pieces[0], &head);
     for (uint32_t i = 0; i < rows.count; i++) {
-        stream_put_row(&pieces[1], rows.bytes.data + rows.rows[i].key_at, rows.rows[i].key_size,
-                       rows.bytes.data + rows.rows[i].value_at, rows.rows[i].value_size);
+        stream_put_row(&pieces[1], rows.bytes.data + rows.rows[i].key_offset, rows.rows[i].key_size,
+                       rows.bytes.data + rows.rows[i].value_offset, rows.rows[i].value_size);
     }
     stream_put_tail(&pieces[2], pieces[0].size + pieces[1].size);
     uint64_t offset = 0;
@@ -343,7 +343,7 @@ static void hear_piece(struct world *w, struct cursor *in)
 {
     uint8_t how = cursor_u8(in), flip = cursor_u8(in);
     unsigned number = how % 3;
-    raft_index index = w->view.last + 2 + (how >> 6);
+    raft_index index = w->view.last_index + 2 + (how >> 6);
     struct buf piece = BUF_INIT;
 
     put_piece(w, number, index, &piece);
@@ -367,14 +367,14 @@ static void hear_piece(struct world *w, struct cursor *in)
     if (how & 16) { /* damaged on the way */
         msg.raft.data->data[flip % c.left] ^= 1;
     }
-    node_message(w->node, msg.raft.from, &msg);
+    node_on_message(w->node, msg.raft.from, &msg);
     buf_done(&piece);
 }
 
 static void link_up(struct world *w, raft_id peer)
 {
-    struct node_target targets[NODE_TARGETS_MAX];
-    uint32_t count = node_targets(w->node, targets);
+    struct node_link_target targets[NODE_TARGETS_MAX];
+    uint32_t count = node_list_link_targets(w->node, targets);
 
     for (uint32_t i = 0; i < count; i++) {
         if (targets[i].id == peer) {
@@ -437,11 +437,11 @@ static void ask_about_lease(struct world *w, uint64_t token, uint8_t what, mono_
                                 .ttl_s = 1};
 
     if (what & 2) {
-        node_transact(w->node, token, state_txn_of(NULL, &op), deadline);
+        node_transact(w->node, token, state_txn_encode_single(NULL, &op), deadline);
     } else if (what & 1) {
         node_renew_lease(w->node, token, op.lease, deadline);
     } else {
-        node_time_leases(w->node, token, &op.lease, 1, deadline);
+        node_query_lease_times(w->node, token, &op.lease, 1, deadline);
     }
 }
 
@@ -483,7 +483,7 @@ static void ask_change(struct world *w, struct cursor *in)
         change.replaces = 0;
     }
     if (new_token(w, &token)) {
-        node_change(w->node, token, &change, deadline);
+        node_request_change(w->node, token, &change, deadline);
     }
 }
 
@@ -517,10 +517,10 @@ static void rows_are_written(struct world *w)
         state_rows_clear(&w->rows);
     }
     state_rows_append(&w->rows, &w->checkpoint->rows);
-    state_rows_compact(&w->rows);
-    raft_point_done(&w->mark.at);
+    state_rows_deduplicate(&w->rows);
+    raft_point_done(&w->mark.log_point);
     w->mark = w->checkpoint->position;
-    (void)blob_ref(w->mark.at.membership);
+    (void)blob_ref(w->mark.log_point.membership);
 }
 
 static void checkpoint(struct world *w, struct cursor *in)
@@ -542,7 +542,7 @@ static void checkpoint(struct world *w, struct cursor *in)
 static void happen(struct world *w, struct cursor *in)
 {
     uint8_t how = cursor_u8(in);
-    const struct node_space room = {.low = how & 16, .path = "/d", .free_bytes = 1000};
+    const struct node_disk_space room = {.low = how & 16, .path = "/d", .free_bytes = 1000};
 
     switch (how & 7) {
     case 0:
@@ -555,13 +555,13 @@ static void happen(struct world *w, struct cursor *in)
         node_set_log_use(w->node, how & 16 ? 95 : 5, 100);
         break;
     case 3:
-        node_retire(w->node, w->now + PATIENCE_MS);
+        node_begin_shutdown(w->node, w->now + PATIENCE_MS);
         break;
     case 4:
-        node_claim_issued(w->node);
+        node_record_issued_claim(w->node);
         break;
     case 5:
-        node_claim_held(w->node);
+        node_record_holder_claim(w->node);
         break;
     case 6:
         node_claims_released(w->node);
@@ -610,11 +610,11 @@ static void *open_snapshot(void *arg, raft_id to, struct state_position *mark)
     struct snapshot *snapshot;
 
     rd_assert(to != SELF);
-    if (w->mark.at.index == 0) {
+    if (w->mark.log_point.index == 0) {
         return NULL; /* not now */
     }
     *mark = w->mark;
-    (void)blob_ref(mark->at.membership);
+    (void)blob_ref(mark->log_point.membership);
     snapshot = mem_zalloc(sizeof *snapshot);
     state_rows_append(&snapshot->rows, &w->rows);
     return snapshot;
@@ -630,8 +630,8 @@ static int read_snapshot(void *arg, void *snapshot, size_t bytes_max, struct buf
     while (s->next < rows->count && (out->size == before || out->size - before < bytes_max)) {
         const struct state_row *row = &rows->rows[s->next++];
         if (!row->deleted) {
-            stream_put_row(out, rows->bytes.data + row->key_at, row->key_size,
-                           rows->bytes.data + row->value_at, row->value_size);
+            stream_put_row(out, rows->bytes.data + row->key_offset, row->key_size,
+                           rows->bytes.data + row->value_offset, row->value_size);
         }
     }
     return s->next < rows->count;
@@ -654,36 +654,36 @@ static void join(struct world *w)
 
     for (raft_id id = 1; id <= VOTERS; id++) {
         struct raft_member one = {
-            .id = id, .role = RAFT_VOTER, .store = store_of(id), .session = 1};
+            .id = id, .role = RAFT_VOTER, .store_id = store_of(id), .added_at_index = 1};
         (void)snprintf(one.address, sizeof one.address, "h%u:7400", id);
         membership_insert(m, &one);
     }
     first.data = membership_encode(m);
     mem_free(m);
-    first.chain = raft_chain_after(0, &first);
+    first.chain_hash = raft_next_chain_hash(0, &first);
     struct raft_save save = {.cluster = cluster,
-                             .hard_set = true,
+                             .has_new_hard_state = true,
                              .term = 1,
                              .vote = SELF,
-                             .loyal_ms = 500,
-                             .first = 1,
+                             .restart_no_vote_ms = 500,
+                             .first_index = 1,
                              .entries = &first,
                              .entries_count = 1,
-                             .last = 1,
+                             .last_index = 1,
                              .last_term = 1};
     vdisk_write(&w->disk, &save);
-    node_restore_hard(w->node, &cluster, 1, SELF, 500);
+    node_restore_hard_state(w->node, &cluster, 1, SELF, 500);
     rd_assert(node_restore_entry(w->node, &first) == 0);
     blob_unref(first.data);
 }
 
 static void start(struct world *w, uint8_t how)
 {
-    const struct node_source source = {
+    const struct snapshot_source source = {
         .arg = w, .open = open_snapshot, .read = read_snapshot, .close = close_snapshot};
     const struct uuid fresh = {.bytes = {0xfc}};
     struct node_config c = {.raft = {.id = SELF,
-                                     .store = store_of(SELF),
+                                     .store_id = store_of(SELF),
                                      .seed = 7,
                                      .heartbeat_ms = 100,
                                      .election_timeout_ms = 500,
@@ -693,15 +693,15 @@ static void start(struct world *w, uint8_t how)
                                      .inflight_msgs_max = 4,
                                      .cache_bytes_max = 1000},
                             .incarnation = 1,
-                            .process = PROCESS,
+                            .process_nonce = PROCESS,
                             .state_bytes_max = 1 << 16,
-                            .apply_max = 10,
+                            .apply_entries_max = 10,
                             .batch_bytes_max = 4000,
-                            .keeps_rows = true,
+                            .persists_state = true,
                             .log_keep_entries = 5,
                             .log_keep_bytes = 1000,
-                            .log_hold_bytes = 2000,
-                            .piece_bytes_max = 1000,
+                            .log_catch_up_bytes_max = 2000,
+                            .snapshot_piece_bytes = 1000,
                             .name = "n1",
                             .address = "h1:7400",
                             .version = "test"};
@@ -713,7 +713,7 @@ static void start(struct world *w, uint8_t how)
     }
     w->now = 1000;
     w->node = node_new(&c, vdisk_load, &w->disk);
-    node_set_source(w->node, &source);
+    node_set_snapshot_source(w->node, &source);
     if (how == MEMBER) {
         join(w);
     }
@@ -746,14 +746,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct cursor in = cursor_over(data, size);
 
     start(w, cursor_u8(&in) % BEGINNINGS);
-    for (int i = 0; i < STEPS_MAX && in.left > 0 && !in.bad && !w->stopped; i++) {
+    for (int i = 0; i < STEPS_MAX && in.left > 0 && !in.has_overrun && !w->stopped; i++) {
         operate(w, &in);
     }
     wait_for_all(w);
     node_free(w->node);
     vdisk_done(&w->disk);
     state_rows_done(&w->rows);
-    raft_point_done(&w->mark.at);
+    raft_point_done(&w->mark.log_point);
     mem_free(w);
     return 0;
 }

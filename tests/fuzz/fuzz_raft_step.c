@@ -36,7 +36,7 @@ static void step_invalid(struct core *c, const struct raft_event *event)
     rd_assert(raft_step(c->r, c->now, event, &c->fx) == -RD_EINVALID);
     rules_check(c, event);
     rd_assert(c->view.term == before.term && c->view.state == before.state &&
-              c->view.last == before.last && c->view.commit == before.commit);
+              c->view.last_index == before.last_index && c->view.commit == before.commit);
 }
 
 /* ---- Life ---- */
@@ -44,7 +44,7 @@ static void step_invalid(struct core *c, const struct raft_event *event)
 static void start(struct core *c)
 {
     const struct raft_config config = {.id = SELF,
-                                       .store = {.bytes = {SELF}},
+                                       .store_id = {.bytes = {SELF}},
                                        .seed = 7,
                                        .heartbeat_ms = HEARTBEAT_MS,
                                        .election_timeout_ms = TIMEOUT_MS,
@@ -56,10 +56,11 @@ static void start(struct core *c)
 
     c->r = raft_new(&config, vdisk_load, &c->disk);
     if (!vdisk_is_pristine(&c->disk)) {
-        raft_restore_hard(c->r, &c->disk.cluster, c->disk.term, c->disk.vote, c->disk.loyal_ms);
+        raft_restore_hard_state(c->r, &c->disk.cluster, c->disk.term, c->disk.vote,
+                                c->disk.loyal_ms);
     }
     if (c->disk.base.index > 0) {
-        rd_assert(raft_restore_base(c->r, &c->disk.base) == 0);
+        rd_assert(raft_restore_log_base(c->r, &c->disk.base) == 0);
     }
     for (uint32_t i = 0; i < c->disk.count; i++) {
         rd_assert(raft_restore_entry(c->r, &c->disk.entries[i]) == 0);
@@ -99,12 +100,12 @@ static void restart(struct core *c, struct cursor *in)
 static void persist(struct core *c)
 {
     if (!c->saving) {
-        c->saving = raft_save_take(c->r, 150, &c->save);
+        c->saving = raft_take_next_save(c->r, 150, &c->save);
         rules_look(c);
         return;
     }
     struct raft_event e = {.type = RAFT_EV_PERSISTED,
-                           .persisted = {c->save.last, c->save.last_term}};
+                           .persisted = {c->save.last_index, c->save.last_term}};
     save_ends(c, true);
     step(c, &e);
 }
@@ -119,13 +120,13 @@ static void persist_all(struct core *c)
 /* The state thread has written what was applied up to some index, and the log may delete it. */
 static void checkpoint_and_trim(struct core *c, struct cursor *in)
 {
-    raft_index most = min_u64(c->view.commit, c->view.saved);
+    raft_index most = min_u64(c->view.commit, c->view.durable_index);
     uint8_t back = cursor_u8(in);
     raft_index index = most > back ? most - back : most;
 
-    if (index > c->checkpointed.index && index >= c->view.base) {
+    if (index > c->checkpointed.index && index >= c->view.base_index) {
         raft_point_done(&c->checkpointed);
-        raft_point_get(c->r, index, &c->checkpointed);
+        raft_get_log_point(c->r, index, &c->checkpointed);
         c->installed = false;
     }
     raft_index trim = min_u64(c->checkpointed.index, most);
@@ -143,11 +144,11 @@ static uint64_t number(const struct core *c, struct cursor *in)
     const uint64_t near[] = {0,
                              1,
                              2,
-                             v->last,
-                             v->last + 1,
+                             v->last_index,
+                             v->last_index + 1,
                              v->commit,
-                             v->base,
-                             v->saved,
+                             v->base_index,
+                             v->durable_index,
                              v->term,
                              v->term + 1,
                              v->last_term,
@@ -171,17 +172,17 @@ static uint64_t chain_at(struct core *c, raft_index index)
     struct raft_entry e;
     uint64_t chain = 0;
 
-    if (index == c->view.last) {
-        return c->view.last_chain;
+    if (index == c->view.last_index) {
+        return c->view.last_chain_hash;
     }
-    if (index > c->view.base && index < c->view.last) {
-        rd_assert(raft_entries(c->r, index, 1, 0, &e) == 1);
-        chain = e.chain;
+    if (index > c->view.base_index && index < c->view.last_index) {
+        rd_assert(raft_read_entries(c->r, index, 1, 0, &e) == 1);
+        chain = e.chain_hash;
         blob_unref(e.data);
-    } else if (index == c->view.base && index > 0) {
-        struct raft_point p;
-        raft_point_get(c->r, index, &p);
-        chain = p.chain;
+    } else if (index == c->view.base_index && index > 0) {
+        struct raft_log_point p;
+        raft_get_log_point(c->r, index, &p);
+        chain = p.chain_hash;
         raft_point_done(&p);
     }
     return chain;
@@ -197,12 +198,12 @@ static struct blob *any_membership(struct cursor *in)
 
     for (raft_id id = 1; id <= PEERS; id++) {
         if (members & 1U << (id - 1)) {
-            bool votes = roles & 1U << (id - 1) && membership_voters(m) < RAFT_VOTERS_MAX;
+            bool votes = roles & 1U << (id - 1) && membership_voter_count(m) < RAFT_VOTERS_MAX;
             struct raft_member one = {.id = id,
                                       .role = votes ? RAFT_VOTER : RAFT_LEARNER,
                                       .auto_promote = !votes,
-                                      .store = {.bytes = {(uint8_t)id}},
-                                      .session = 1,
+                                      .store_id = {.bytes = {(uint8_t)id}},
+                                      .added_at_index = 1,
                                       .address = "h:1"};
             membership_insert(m, &one);
         }
@@ -338,8 +339,8 @@ static void hear_leader(struct core *c, struct cursor *in)
     m.stamp = c->now;
     m.session = 1;
     raft_index back = how >> 4;
-    m.index = c->view.last > back ? c->view.last - back : 0;
-    m.index = max_u64(m.index, c->view.base);
+    m.index = c->view.last_index > back ? c->view.last_index - back : 0;
+    m.index = max_u64(m.index, c->view.base_index);
     m.log_term = m.index > 0 ? raft_term_at(c->r, m.index) : 0;
     m.chain = chain_at(c, m.index);
     m.commit = number(c, in);
@@ -382,16 +383,16 @@ static void send_piece(struct core *c, struct cursor *in)
 {
     uint8_t how = cursor_u8(in);
     struct blob *data = blob_copy("piece", 5);
-    struct raft_piece piece = {.to = 2 + how % PEERS,
-                               .index = c->checkpointed.index,
-                               .term = c->checkpointed.term,
-                               .chain = c->checkpointed.chain,
-                               .offset = how & 16 ? 5 : 0,
-                               .done = how & 32,
-                               .data = data};
+    struct raft_snapshot_piece piece = {.to = 2 + how % PEERS,
+                                        .index = c->checkpointed.index,
+                                        .term = c->checkpointed.term,
+                                        .chain_hash = c->checkpointed.chain_hash,
+                                        .offset = how & 16 ? 5 : 0,
+                                        .is_last = how & 32,
+                                        .data = data};
 
     if (how & 64) { /* as a node does, to a follower that needs one */
-        (void)raft_snapshot_wanted(c->r, 0, &piece.to);
+        (void)raft_next_snapshot_receiver(c->r, 0, &piece.to);
     }
     if (c->checkpointed.index > 0) {
         step(c, &(struct raft_event){.type = RAFT_EV_SNAPSHOT_SEND, .piece = &piece});
@@ -418,9 +419,10 @@ static void install(struct core *c, struct cursor *in)
 {
     uint8_t how = cursor_u8(in);
     struct raft_msg piece = c->piece;
-    struct raft_point at = {.index = piece.index, .term = piece.log_term, .chain = piece.chain};
+    struct raft_log_point at = {
+        .index = piece.index, .term = piece.log_term, .chain_hash = piece.chain};
 
-    if (!c->view.hard_saved) {
+    if (!c->view.is_hard_state_durable) {
         return;
     }
     c->piece = (struct raft_msg){0};
@@ -486,7 +488,7 @@ static void change(struct core *c, struct cursor *in)
                                .auto_promote = how & 0x40,
                                .address = "h:2"};
 
-    wish.store = (struct uuid){.bytes = {(uint8_t)wish.id, cursor_u8(in)}};
+    wish.store_id = (struct uuid){.bytes = {(uint8_t)wish.id, cursor_u8(in)}};
     step(c, &(struct raft_event){.type = RAFT_EV_CHANGE, .change = &wish});
 }
 
@@ -519,11 +521,11 @@ static void tell_claim(struct core *c, struct cursor *in)
     mono_ms until = c->now + raft_claim_remaining(c->r, c->now);
 
     if (how & 1) {
-        raft_claim_issued(c->r, until);
+        raft_record_issued_claim(c->r, until);
     } else {
-        raft_claim_held(c->r, until);
+        raft_record_holder_claim(c->r, until);
     }
-    raft_set_lease_base(c->r, how & 2 ? TIMEOUT_MS / 2 : TIMEOUT_MS);
+    raft_set_min_election_timeout(c->r, how & 2 ? TIMEOUT_MS / 2 : TIMEOUT_MS);
 }
 
 static void send_all(struct core *c, struct cursor *in)
@@ -559,8 +561,9 @@ static void found(struct core *c, struct cursor *in)
     struct blob *data = any_membership(in);
 
     rd_assert(membership_decode(data->data, data->size, 1, m) == 0);
-    struct raft_event e = {.type = RAFT_EV_FOUND, .found = {.cluster = &cluster, .membership = m}};
-    if (c->view.last == 0 && membership_is_voter(m, SELF)) {
+    struct raft_event e = {.type = RAFT_EV_FOUND,
+                           .founding = {.cluster = &cluster, .membership = m}};
+    if (c->view.last_index == 0 && membership_is_voter(m, SELF)) {
         step(c, &e);
     } else {
         step_invalid(c, &e);
@@ -571,10 +574,10 @@ static void found(struct core *c, struct cursor *in)
 
 static void adopt(struct core *c, struct cursor *in)
 {
-    struct raft_event e = {.type = RAFT_EV_ADOPT, .found = {.cluster = &cluster}};
+    struct raft_event e = {.type = RAFT_EV_ADOPT, .founding = {.cluster = &cluster}};
 
     (void)in;
-    if (c->view.last == 0) {
+    if (c->view.last_index == 0) {
         step(c, &e);
     } else {
         step_invalid(c, &e);
@@ -614,9 +617,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     c->now = 1000;
     start(c);
-    for (int i = 0; i < STEPS_MAX && in.left > 0 && !in.bad && !c->stopped; i++) {
+    for (int i = 0; i < STEPS_MAX && in.left > 0 && !in.has_overrun && !c->stopped; i++) {
         operations[cursor_u8(&in) % (sizeof operations / sizeof operations[0])](c, &in);
-        if (c->view.last - c->view.base > LOG_MAX) {
+        if (c->view.last_index - c->view.base_index > LOG_MAX) {
             break;
         }
     }

@@ -19,7 +19,7 @@ enum { ENTRIES = 12, HEAD_SIZE = 57, VERSION_SIZE = 32, KEEP_SUMS = 0x80, COST_F
 enum { OVERFLOWS = 0x40, HAS_SUMMARY = 0x20, SHORT_HISTORY = 1000, PART_REVISION_SIZE = 8 };
 enum { SET, INSERT, REMOVE, CUT, STEP_KINDS, STEP_SIZE = 4 };
 
-static const struct saved_owner owner = {.cluster.bytes = {1}, .store.bytes = {2}};
+static const struct saved_history_owner owner = {.cluster_id.bytes = {1}, .store_id.bytes = {2}};
 
 /* Puts and deletes of four keys, of which two are contestants. */
 static struct state *state_after(uint64_t entries, struct state_rows *rows)
@@ -29,7 +29,7 @@ static struct state *state_after(uint64_t entries, struct state_rows *rows)
     struct state_txn *txn = mem_alloc(sizeof *txn);
     struct state_result result;
 
-    state_set_history_bytes(s, UINT64_MAX);
+    state_set_history_limit(s, UINT64_MAX);
     for (uint64_t index = 1; index <= entries; index++) {
         struct buf bytes = BUF_INIT, entry = BUF_INIT;
 
@@ -48,9 +48,10 @@ static struct state *state_after(uint64_t entries, struct state_rows *rows)
                                   .lease = dice / 4 % 3 && key[1]};
         }
         rd_assert(state_txn_encode(txn, &bytes) == 0);
-        state_command_encode(
-            &(struct state_command){.quota = UINT64_MAX, .txn = bytes.data, .txn_size = bytes.size},
-            &entry);
+        state_command_encode(&(struct state_command){.quota_bytes = UINT64_MAX,
+                                                     .txn = bytes.data,
+                                                     .txn_size = bytes.size},
+                             &entry);
         state_apply(s, index, 1, entry.data, entry.size, &result, rows, NULL);
         rd_assert(result.code == 0);
         buf_done(&bytes);
@@ -67,13 +68,14 @@ static struct state *restarted(const struct state *old, struct state_rows *rows,
     struct state *s = state_new();
     struct buf summary = BUF_INIT;
 
-    state_set_history_bytes(s, UINT64_MAX);
-    state_rows_compact(rows);
+    state_set_history_limit(s, UINT64_MAX);
+    state_rows_deduplicate(rows);
     rd_assert(load_rows(s, rows) == 0);
-    rd_assert(state_load_done(s, state_index(old), 1, state_revision(old), state_digest(old)) == 0);
+    rd_assert(state_finish_load(s, state_applied_index(old), 1, state_revision(old),
+                                state_digest(old)) == 0);
     if (has_summary) {
-        saved_for_checkpoint(old, &summary);
-        saved_restore(s, summary.data, summary.size, false);
+        saved_encode_for_checkpoint(old, &summary);
+        saved_history_restore(s, summary.data, summary.size, false);
     }
     buf_done(&summary);
     return s;
@@ -101,7 +103,7 @@ static void change_bytes(struct cursor *c, struct buf *file)
 static void skip_summary(struct cursor *c)
 {
     (void)cursor_u64(c);
-    for (uint16_t left = cursor_u16(c); left > 0 && !c->bad; left--) {
+    for (uint16_t left = cursor_u16(c); left > 0 && !c->has_overrun; left--) {
         (void)cursor_bytes(c, (size_t)cursor_u8(c) + PART_REVISION_SIZE);
     }
 }
@@ -116,7 +118,7 @@ static void skip_revision(struct cursor *c, bool *is_at_remains)
         *is_at_remains = true;
         return;
     }
-    for (; left > 0 && !c->bad; left--) {
+    for (; left > 0 && !c->has_overrun; left--) {
         uint8_t flags = cursor_u8(c);
 
         (void)cursor_bytes(c, cursor_u16(c) + (flags & 2 ? sizeof(uint64_t) : 0));
@@ -153,19 +155,19 @@ static uint64_t mix_kv(uint64_t hash, const struct state_kv *kv)
 /* A hash of all events from this revision on. */
 static uint64_t events_from(const struct state *s, uint64_t revision)
 {
-    const struct span all = {(const uint8_t *)"", (const uint8_t *)"", 1, 1};
-    struct watch *w =
-        watch_open(state_watches(s), &(struct watch_options){.span = all, .start = revision});
+    const struct key_span all = {(const uint8_t *)"", (const uint8_t *)"", 1, 1};
+    struct watch *w = watch_open(state_watches(s),
+                                 &(struct watch_options){.span = all, .start_revision = revision});
     uint64_t budget = UINT64_MAX, hash = 0;
     struct watch_event e;
-    enum watch_found found;
+    enum watch_read_result found;
 
     while ((found = watch_read(w, &budget, &e)) == WATCH_EVENT) {
         rd_assert(e.kv.mod_revision >= revision && e.kv.mod_revision <= state_revision(s));
         revision = e.kv.mod_revision;
         hash = mix_kv(mix_kv(hash, &e.kv), &e.previous);
     }
-    rd_assert(found == WATCH_IDLE && watch_revision(w) == state_revision(s));
+    rd_assert(found == WATCH_IDLE && watch_progress_revision(w) == state_revision(s));
     watch_close(w);
     return hash;
 }
@@ -173,11 +175,11 @@ static uint64_t events_from(const struct state *s, uint64_t revision)
 /* The revision of the first event. 0: there is none; UINT64_MAX: the watch is cancelled. */
 static uint64_t first_event(const struct state *s, uint8_t letter, uint64_t start)
 {
-    const struct span span = {&letter, &(uint8_t){(uint8_t)(letter + 1)}, 1, 1};
-    struct watch *w =
-        watch_open(state_watches(s), &(struct watch_options){.span = span, .start = start});
+    const struct key_span span = {&letter, &(uint8_t){(uint8_t)(letter + 1)}, 1, 1};
+    struct watch *w = watch_open(state_watches(s),
+                                 &(struct watch_options){.span = span, .start_revision = start});
     struct watch_event e;
-    enum watch_found found = watch_read(w, &(uint64_t){UINT64_MAX}, &e);
+    enum watch_read_result found = watch_read(w, &(uint64_t){UINT64_MAX}, &e);
 
     watch_close(w);
     return found == WATCH_EVENT ? e.kv.mod_revision : found == WATCH_IDLE ? 0 : UINT64_MAX;
@@ -186,7 +188,7 @@ static uint64_t first_event(const struct state *s, uint8_t letter, uint64_t star
 static void check_gaps(const struct state *s, const struct state *twin, bool is_true)
 {
     for (const uint8_t *letter = (const uint8_t *)"abclm"; *letter; letter++) {
-        for (uint64_t start = 1; start < state_history(s).oldest; start++) {
+        for (uint64_t start = 1; start < state_get_history_stats(s).oldest_revision; start++) {
             uint64_t found = first_event(s, *letter, start);
 
             rd_assert(!is_true || found == UINT64_MAX ||
@@ -197,17 +199,18 @@ static void check_gaps(const struct state *s, const struct state *twin, bool is_
 
 static void check_loaded(struct state *s, const struct state *twin, struct buf *file, bool is_true)
 {
-    const struct state_history h = state_history(s);
-    uint64_t events = events_from(s, h.oldest);
+    const struct state_history_stats h = state_get_history_stats(s);
+    uint64_t events = events_from(s, h.oldest_revision);
 
-    rd_assert(h.oldest > 0 && h.oldest <= state_revision(s));
+    rd_assert(h.oldest_revision > 0 && h.oldest_revision <= state_revision(s));
     rd_assert(h.bytes <= COST_FACTOR * file->size);
-    rd_assert(!is_true || events == events_from(twin, h.oldest));
+    rd_assert(!is_true || events == events_from(twin, h.oldest_revision));
     check_gaps(s, twin, is_true);
     file->size = 0;
-    saved_encode(s, &owner, SIZE_MAX, file);
-    rd_assert(!saved_load(s, &owner, file->data, file->size));
-    rd_assert(state_history(s).oldest == h.oldest && events_from(s, h.oldest) == events);
+    saved_history_encode(s, &owner, SIZE_MAX, file);
+    rd_assert(!saved_history_load(s, &owner, file->data, file->size));
+    rd_assert(state_get_history_stats(s).oldest_revision == h.oldest_revision &&
+              events_from(s, h.oldest_revision) == events);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -218,11 +221,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct state *writer = state_after(ENTRIES, NULL);
     struct state *twin = state_after(1 + first % (ENTRIES + 2U), &rows);
     struct state *s = restarted(twin, &rows, first & HAS_SUMMARY);
-    const uint64_t oldest = state_history(s).oldest, events = events_from(s, oldest);
+    const uint64_t oldest = state_get_history_stats(s).oldest_revision,
+                   events = events_from(s, oldest);
     struct buf file = BUF_INIT;
 
-    state_set_history_bytes(writer, first & OVERFLOWS ? SHORT_HISTORY : UINT64_MAX);
-    saved_encode(writer, &owner, SIZE_MAX, &file);
+    state_set_history_limit(writer, first & OVERFLOWS ? SHORT_HISTORY : UINT64_MAX);
+    saved_history_encode(writer, &owner, SIZE_MAX, &file);
     while (c.left >= STEP_SIZE && file.size > 0) {
         change_bytes(&c, &file);
     }
@@ -230,8 +234,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         correct_sums(&file);
     }
     uint8_t *exact = mem_dup(file.data, file.size + !file.size); /* for AddressSanitizer */
-    if (saved_load(s, &owner, exact, file.size)) {
-        rd_assert(state_history(s).oldest == oldest && events_from(s, oldest) == events);
+    if (saved_history_load(s, &owner, exact, file.size)) {
+        rd_assert(state_get_history_stats(s).oldest_revision == oldest &&
+                  events_from(s, oldest) == events);
         check_gaps(s, twin, true);
     } else {
         check_loaded(s, twin, &file, first & KEEP_SUMS);

@@ -2,7 +2,7 @@
  * FROM_STREAM pieces follow (u16 size, bytes: head, rows..., tail), up to an empty one; then
  * operations. With MAKE_RIGHT the checksum of the head and the tail are corrected. Asserted:
  *   - pieces are read, or refused with -RD_ECORRUPT; what was read is written as the same bytes
- *   - keys come in order, within the limits, and their sums are state_bytes() and state_keys()
+ *   - keys come in order, within the limits, and their sums are state_bytes() and state_key_count()
  *   - a state that is built from the rows has the same digest, and gives the same results from
  *     then on
  *   - a refused entry changes only the index, and its code is one of those in state.h
@@ -65,10 +65,10 @@ static bool sum_up(void *arg, const struct state_kv *kv)
 
 static void check_sums(const struct state *s)
 {
-    struct sums sums = {.bytes = state_leases(s) * STATE_LEASE_COST};
+    struct sums sums = {.bytes = state_lease_count(s) * STATE_LEASE_COST};
 
-    state_each(s, NULL, 0, NULL, 0, sum_up, &sums);
-    rd_assert(sums.keys == state_keys(s) && sums.bytes == state_bytes(s));
+    state_each_key(s, NULL, 0, NULL, 0, sum_up, &sums);
+    rd_assert(sums.keys == state_key_count(s) && sums.bytes == state_bytes(s));
 }
 
 /* ---- From rows ---- */
@@ -78,8 +78,8 @@ static struct state *rebuild(const struct world *w)
     struct state *s = state_new();
 
     rd_assert(load_rows(s, &w->rows) == 0);
-    rd_assert(state_load_done(s, w->index, w->term, state_revision(w->state),
-                              state_digest(w->state)) == 0);
+    rd_assert(state_finish_load(s, w->index, w->term, state_revision(w->state),
+                                state_digest(w->state)) == 0);
     return s;
 }
 
@@ -88,12 +88,12 @@ static void store_rows(struct state_rows *rows)
 {
     struct state_rows kept = {0};
 
-    state_rows_compact(rows);
+    state_rows_deduplicate(rows);
     for (uint32_t i = 0; i < rows->count; i++) {
         const struct state_row *row = &rows->rows[i];
         if (!row->deleted) {
-            state_rows_put(&kept, rows->bytes.data + row->key_at, row->key_size,
-                           rows->bytes.data + row->value_at, row->value_size);
+            state_rows_put(&kept, rows->bytes.data + row->key_offset, row->key_size,
+                           rows->bytes.data + row->value_offset, row->value_size);
         }
     }
     state_rows_done(rows);
@@ -106,7 +106,7 @@ static void renew_twin(struct world *w)
     state_free(w->twin);
     w->twin = rebuild(w);
     check_sums(w->twin);
-    rd_assert(state_keys(w->twin) == state_keys(w->state) &&
+    rd_assert(state_key_count(w->twin) == state_key_count(w->state) &&
               state_bytes(w->twin) == state_bytes(w->state));
 }
 
@@ -133,13 +133,13 @@ static void same_bytes(struct buf *b, const uint8_t *data, size_t size)
 
 static void try_origin(const uint8_t *data, size_t size)
 {
-    struct stream_origin origin;
+    struct backup_origin origin;
     struct buf again = BUF_INIT;
 
-    int code = stream_get_origin(data, size, &origin);
+    int code = stream_parse_backup_origin(data, size, &origin);
     rd_assert(code == 0 || code == -RD_ECORRUPT);
     if (code == 0) {
-        stream_put_origin(&again, &origin);
+        stream_put_backup_origin(&again, &origin);
         same_bytes(&again, data, size);
     }
 }
@@ -148,7 +148,7 @@ static bool take_head(const uint8_t *data, size_t size, struct stream_head *head
 {
     struct buf again = BUF_INIT;
 
-    int code = stream_get_head(data, size, head);
+    int code = stream_parse_head(data, size, head);
     rd_assert(code == 0 || code == -RD_ECORRUPT);
     if (code == 0) {
         stream_put_head(&again, head);
@@ -219,7 +219,7 @@ static bool take_pieces(struct world *w, struct cursor *c, bool make_right)
     buf_done(&tail);
     w->index = head.index;
     w->term = head.term;
-    if (state_load_done(w->state, head.index, head.term, head.revision, head.digest)) {
+    if (state_finish_load(w->state, head.index, head.term, head.revision, head.digest)) {
         rd_assert(state_digest(w->state) != head.digest);
         return make_right; /* now the right digest is known */
     }
@@ -242,17 +242,17 @@ static bool is_documented(int code, unsigned level)
 static void check_result(const struct world *w, const struct state_result *r, uint64_t revision)
 {
     rd_assert(is_documented(r->code, state_level(w->state)) && (r->code == 0 || !r->succeeded));
-    rd_assert(r->repeated || (r->index == w->index && r->term == w->term));
+    rd_assert(r->is_duplicate || (r->index == w->index && r->term == w->term));
     rd_assert(state_revision(w->state) == revision ||
-              (r->code == 0 && !r->repeated && state_revision(w->state) == revision + 1));
-    rd_assert(r->repeated || r->revision == state_revision(w->state));
+              (r->code == 0 && !r->is_duplicate && state_revision(w->state) == revision + 1));
+    rd_assert(r->is_duplicate || r->revision == state_revision(w->state));
 }
 
 static void same_result(const struct state_result *a, const struct state_result *b)
 {
-    rd_assert(a->code == b->code && a->repeated == b->repeated && a->succeeded == b->succeeded &&
-              a->revision == b->revision && a->index == b->index && a->term == b->term &&
-              a->actual == b->actual && a->deleted == b->deleted);
+    rd_assert(a->code == b->code && a->is_duplicate == b->is_duplicate &&
+              a->succeeded == b->succeeded && a->revision == b->revision && a->index == b->index &&
+              a->term == b->term && a->actual == b->actual && a->deleted == b->deleted);
 }
 
 static void apply(struct world *w, const void *data, size_t size)
@@ -265,17 +265,17 @@ static void apply(struct world *w, const void *data, size_t size)
 
     w->index++;
     state_apply(w->state, w->index, w->term, data, size, &r, &w->rows, answer);
-    rd_assert((r.code == 0 && !r.repeated) || answer->steps_count + answer->keys_count == 0);
+    rd_assert((r.code == 0 && !r.is_duplicate) || answer->steps_count + answer->keys_count == 0);
     answer_free(answer);
     state_apply(w->twin, w->index, w->term, data, size, &other, NULL, NULL);
     same_result(&r, &other);
     /* The end of level 1 takes a revision. */
     check_result(w, &r, revision + (level == 1 && state_level(w->state) > 1));
-    rd_assert((r.code == 0 && !r.repeated) || bytes == state_bytes(w->state));
+    rd_assert((r.code == 0 && !r.is_duplicate) || bytes == state_bytes(w->state));
     rd_assert(state_digest(w->state) == state_digest(w->twin));
     if (state_command_decode(data, size, &c) == 0 &&
-        state_find_result(w->state, &c.request, &other)) {
-        other.repeated = r.repeated;
+        state_find_request_result(w->state, &c.request_id, &other)) {
+        other.is_duplicate = r.is_duplicate;
         same_result(&r, &other);
     }
 }
@@ -299,7 +299,7 @@ static void build_txn(struct state_txn *txn, struct cursor *c)
         compare->type = (enum state_compare_type)(1 + cursor_u8(c) % 3);
         compare->key_size = cursor_u8(c) & 3;
         compare->key = cursor_bytes(c, compare->key_size);
-        compare->number = cursor_u8(c);
+        compare->operand = cursor_u8(c);
     }
     for (uint32_t i = 0; i < txn->ops_count; i++) {
         add_op(&txn->ops[i], c);
@@ -317,9 +317,15 @@ static void extend_op(struct state_op *op, struct cursor *c, const struct buf *i
         [STATE_OP_RANGE] = STATE_DESCENDING | STATE_COUNT_ONLY,
         [STATE_OP_REVOKE] = STATE_IN_PARTS,
     };
-    struct state_query *q = &op->query;
-    uint64_t *const numbers[] = {&op->granted_by, &q->limit,      &q->revision,   &q->mod_min,
-                                 &q->mod_max,     &q->create_min, &q->create_max, &q->sort};
+    struct state_range_query *q = &op->query;
+    uint64_t *const numbers[] = {&op->max_grant_index,
+                                 &q->limit,
+                                 &q->revision,
+                                 &q->min_mod_revision,
+                                 &q->max_mod_revision,
+                                 &q->min_create_revision,
+                                 &q->max_create_revision,
+                                 &q->sort};
     unsigned present = cursor_u8(c);
 
     op->type = (enum state_op_type)(1 + cursor_u8(c) % STATE_OP_TXN);
@@ -339,7 +345,7 @@ static void extend_op(struct state_op *op, struct cursor *c, const struct buf *i
 /* Adds the fields of version 2. */
 static void extend_txn(struct state_txn *txn, struct cursor *c, const struct buf *inner)
 {
-    txn->is_version_2 = true;
+    txn->forces_version_2 = true;
     for (uint32_t i = 0; i < txn->compares_count; i++) {
         struct state_compare *compare = &txn->compares[i];
         uint8_t bits = cursor_u8(c);
@@ -364,7 +370,7 @@ static void try_read(const struct state *s, const struct buf *txn)
     uint64_t digest = state_digest(s);
     struct state_result r;
 
-    state_read(s, txn->data, txn->size, &r, answer);
+    state_run_read_txn(s, txn->data, txn->size, &r, answer);
     rd_assert(is_documented(r.code, 2) && state_digest(s) == digest);
     answer_free(answer);
 }
@@ -376,17 +382,17 @@ static void apply_built(struct world *w, struct cursor *c, bool is_version_2)
     struct buf bytes = BUF_INIT, entry = BUF_INIT;
     struct state_command command = {0};
 
-    command.request.node = cursor_u8(c) & 3;
-    command.request.incarnation = cursor_u8(c) & 3;
-    command.request.seq = cursor_u16(c);
-    command.request.floor = command.request.seq - (cursor_u16(c) & 0xfff);
-    command.quota = cursor_u16(c);
-    command.quota = command.quota & 1 ? UINT64_MAX : command.quota;
+    command.request_id.origin_node = cursor_u8(c) & 3;
+    command.request_id.incarnation = cursor_u8(c) & 3;
+    command.request_id.seq = cursor_u16(c);
+    command.request_id.lowest_pending_seq = command.request_id.seq - (cursor_u16(c) & 0xfff);
+    command.quota_bytes = cursor_u16(c);
+    command.quota_bytes = command.quota_bytes & 1 ? UINT64_MAX : command.quota_bytes;
     build_txn(txn, c);
     if (is_version_2) {
         extend_txn(txn, c, &w->last);
     }
-    if (!c->bad && state_txn_encode(txn, &bytes) == 0) {
+    if (!c->has_overrun && state_txn_encode(txn, &bytes) == 0) {
         command.txn = bytes.data;
         command.txn_size = bytes.size;
         state_command_encode(&command, &entry);
@@ -432,7 +438,7 @@ static void forget(struct world *w, struct cursor *c)
 
 static void operate(struct world *w, struct cursor *c)
 {
-    while (c->left > 0 && !c->bad) {
+    while (c->left > 0 && !c->has_overrun) {
         uint8_t what = cursor_u8(c);
         w->term += what >> 7;
         switch (what & 7) {
@@ -463,7 +469,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     if (!(flags & FROM_STREAM) || take_pieces(&w, &c, flags & MAKE_RIGHT)) {
         check_sums(w.state);
-        state_set_history_bytes(w.state, 2000); /* the twin has less, which no entry may notice */
+        state_set_history_limit(w.state, 2000); /* the twin has less, which no entry may notice */
         w.twin = rebuild(&w);
         operate(&w, &c);
     }

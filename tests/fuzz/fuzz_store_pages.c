@@ -185,10 +185,10 @@ static void put_page(struct buf *image, size_t page_size, struct cursor *c)
     uint8_t *page = image->data + number * page_size;
     page[0] = (uint8_t)number;
     page[10] = flags;
-    for (unsigned i = 0; flags != 4 && i < count && !c->bad; i++) {
+    for (unsigned i = 0; flags != 4 && i < count && !c->has_overrun; i++) {
         struct buf node = BUF_INIT;
         put_node(&node, page_size, flags == 1, c);
-        if (!c->bad && node.size + 2 <= upper - lower) {
+        if (!c->has_overrun && node.size + 2 <= upper - lower) {
             upper -= node.size;
             memcpy(page + upper, node.data, node.size);
             put_u16(page + lower, upper);
@@ -213,7 +213,7 @@ static void expand(struct buf *image, const uint8_t *data, size_t size)
     if (head & BUILT) {
         put_metas(image, page_size, &c);
     }
-    while (c.left > 0 && !c.bad) {
+    while (c.left > 0 && !c.has_overrun) {
         (head & BUILT ? put_page : put_piece)(image, page_size, &c);
     }
 }

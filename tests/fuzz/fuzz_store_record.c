@@ -69,8 +69,8 @@ static void try_hard(const uint8_t *data, size_t size)
     uint8_t bytes[STORE_HARD_SIZE];
 
     spoil(&r, &before, sizeof r);
-    if (!is_refused(store_record_get_hard(data, size, &r), &r, &before, sizeof r)) {
-        store_record_put_hard(&r, bytes);
+    if (!is_refused(store_record_get_hard_state(data, size, &r), &r, &before, sizeof r)) {
+        store_record_put_hard_state(&r, bytes);
         same_bytes(data, size, bytes, sizeof bytes, 0);
     }
 }
@@ -81,8 +81,8 @@ static void try_boot(const uint8_t *data, size_t size)
     uint64_t r, before;
 
     spoil(&r, &before, sizeof r);
-    if (!is_refused(store_record_get_boot(data, size, &r), &r, &before, sizeof r)) {
-        store_record_put_boot(r, bytes);
+    if (!is_refused(store_record_get_start_count(data, size, &r), &r, &before, sizeof r)) {
+        store_record_put_start_count(r, bytes);
         same_bytes(data, size, bytes, sizeof bytes, WORD_SIZE);
     }
 }
@@ -103,7 +103,7 @@ static void try_membership(const void *data, size_t size, raft_index index)
     mem_free(m);
 }
 
-static void try_point(const struct raft_point *p)
+static void try_point(const struct raft_log_point *p)
 {
     rd_assert(p->index > 0 && p->membership_index <= p->index);
     if (p->membership) {
@@ -113,7 +113,7 @@ static void try_point(const struct raft_point *p)
 
 static void try_base(const uint8_t *data, size_t size)
 {
-    struct raft_point r, before;
+    struct raft_log_point r, before;
     struct buf bytes = BUF_INIT;
 
     spoil(&r, &before, sizeof r);
@@ -133,10 +133,10 @@ static void try_mark(const uint8_t *data, size_t size)
 
     spoil(&r, &before, sizeof r);
     if (!is_refused(store_record_get_applied(data, size, &r), &r, &before, sizeof r)) {
-        try_point(&r.at);
+        try_point(&r.last_entry);
         store_record_put_applied(&r, &bytes);
         same_bytes(data, size, bytes.data, bytes.size, 0);
-        raft_point_done(&r.at);
+        raft_point_done(&r.last_entry);
     }
     buf_done(&bytes);
 }
@@ -175,7 +175,8 @@ static void try_entry(raft_index index, const uint8_t *data, size_t size)
         return;
     }
     rd_assert(store_record_get_entry(index + 1, data, size, &other));
-    struct raft_entry e = {.index = index, .term = r.term, .chain = r.chain, .type = r.type};
+    struct raft_entry e = {
+        .index = index, .term = r.term, .chain_hash = r.chain_hash, .type = r.type};
     e.data = r.payload_size > 0 ? blob_copy(r.payload, r.payload_size) : NULL;
     size_t again_size = store_record_entry_size(&e);
     uint8_t *again = mem_alloc(again_size);

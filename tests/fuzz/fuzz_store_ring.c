@@ -30,7 +30,7 @@ static void change_byte(struct cursor *c, uint8_t step)
 
     block[at] = cursor_u8(c);
     if (!(step & KEEP_SUM)) {
-        uint32_t sum = crc32c(0, ring.store.bytes, sizeof ring.store.bytes);
+        uint32_t sum = crc32c(0, ring.store_id.bytes, sizeof ring.store_id.bytes);
 
         sum = htole32(crc32c(sum, block + SUM_SIZE, BLOCK - SUM_SIZE));
         memcpy(block, &sum, SUM_SIZE);
@@ -41,67 +41,70 @@ static void encode_batch(struct cursor *c, uint8_t step, uint64_t number, struct
 {
     static const uint8_t payload[UINT8_MAX * SIZE_UNIT] = {1, 2, 3};
     struct raft_entry entries[ENTRIES_MAX];
-    struct store_batch batch = {.hard_set = step & HARD, .cluster.bytes = {1}, .entries = entries};
+    struct store_batch batch = {
+        .has_hard_state = step & HARD, .cluster.bytes = {1}, .entries = entries};
 
     batch.term = small(c);
     batch.vote = small(c);
-    batch.first = small(c);
+    batch.first_index = small(c);
     batch.entries_count = small(c) % (ENTRIES_MAX + 1U);
     for (uint32_t i = 0; i < batch.entries_count; i++) {
         entries[i] = (struct raft_entry){
-            .index = batch.first + i, .term = small(c), .type = RAFT_ENTRY_COMMAND};
+            .index = batch.first_index + i, .term = small(c), .type = RAFT_ENTRY_COMMAND};
         entries[i].data = blob_copy(payload, (size_t)cursor_u8(c) * SIZE_UNIT);
     }
-    store_ring_encode(&ring.store, number, &batch, pages);
+    store_ring_encode(&ring.store_id, number, &batch, pages);
     for (uint32_t i = 0; i < batch.entries_count; i++) {
         blob_unref(entries[i].data);
     }
 }
 
-static void write_batch(struct cursor *c, uint8_t step, struct store_position *at)
+static void write_batch(struct cursor *c, uint8_t step, struct store_journal_position *at)
 {
     struct buf pages = BUF_INIT;
     uint32_t lost = step & TORN ? cursor_u32(c) : 0;
 
-    encode_batch(c, step, at->number++, &pages);
+    encode_batch(c, step, at->next_batch++, &pages);
     for (size_t i = 0; i < pages.size / BLOCK; i++) {
         if (!(lost >> i & 1)) {
-            memcpy(file + (at->page * STORE_RING_PAGE + i * BLOCK) % sizeof file,
+            memcpy(file + (at->next_page * STORE_RING_PAGE + i * BLOCK) % sizeof file,
                    pages.data + i * BLOCK, BLOCK);
         }
     }
-    at->page += (uint32_t)(pages.size / STORE_RING_PAGE);
+    at->next_page += (uint32_t)(pages.size / STORE_RING_PAGE);
     buf_done(&pages);
 }
 
 static void check_replay(struct store_log_shape shape, const struct store_replay *r)
 {
-    const struct store_batch batch = store_tail_batch(&r->tail);
-    struct store_replay again = {.position = r->position, .shape = r->shape};
+    const struct store_batch batch = store_tail_as_batch(&r->tail);
+    struct store_replay again = {.position = r->position, .log_shape = r->log_shape};
 
-    rd_assert(!store_shape_advance(&shape, &batch) && shape.last == r->shape.last);
-    rd_assert(shape.hard.term == r->shape.hard.term && shape.hard.vote == r->shape.hard.vote);
-    rd_assert(r->position.page < PAGES);
-    rd_assert(!store_ring_replay(&ring, &again) && again.position.number == r->position.number);
-    again.position.number += STORE_RING_GAP;
-    rd_assert(!store_ring_check_unneeded(&ring, &again) && again.is_intact == r->is_intact);
+    rd_assert(!store_shape_advance(&shape, &batch) && shape.last_index == r->log_shape.last_index);
+    rd_assert(shape.hard_state.term == r->log_shape.hard_state.term &&
+              shape.hard_state.vote == r->log_shape.hard_state.vote);
+    rd_assert(r->position.next_page < PAGES);
+    rd_assert(!store_ring_replay(&ring, &again) &&
+              again.position.next_batch == r->position.next_batch);
+    again.position.next_batch += STORE_RING_GAP;
+    rd_assert(!store_ring_check_no_replay(&ring, &again) && again.is_intact == r->is_intact);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct cursor c = cursor_over(data, size);
-    struct store_position next = {.pages = PAGES, .number = 1};
+    struct store_journal_position next = {.journal_pages = PAGES, .next_batch = 1};
     struct store_replay r = {.position = next};
 
-    r.position.number += small(&c);
-    r.position.held = small(&c) % r.position.number;
-    r.position.page = small(&c) % PAGES;
-    r.shape.hard.term = small(&c);
-    r.shape.hard.vote = small(&c);
-    r.shape.base = small(&c);
-    r.shape.last = r.shape.base + small(&c);
+    r.position.next_batch += small(&c);
+    r.position.last_batch_in_lmdb = small(&c) % r.position.next_batch;
+    r.position.next_page = small(&c) % PAGES;
+    r.log_shape.hard_state.term = small(&c);
+    r.log_shape.hard_state.vote = small(&c);
+    r.log_shape.base_index = small(&c);
+    r.log_shape.last_index = r.log_shape.base_index + small(&c);
     memset(file, 0, sizeof file);
-    while (c.left > 0 && !c.bad) {
+    while (c.left > 0 && !c.has_overrun) {
         uint8_t step = cursor_u8(&c);
 
         if (step & CHANGE) {
@@ -110,10 +113,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             write_batch(&c, step, &next);
         }
     }
-    const struct store_log_shape before = r.shape;
+    const struct store_log_shape before = r.log_shape;
     const char *why = store_ring_replay(&ring, &r);
     if (why) {
-        rd_assert(*why && r.offset < sizeof file && r.offset % BLOCK == 0);
+        rd_assert(*why && r.bad_block_offset < sizeof file && r.bad_block_offset % BLOCK == 0);
     } else {
         check_replay(before, &r);
     }

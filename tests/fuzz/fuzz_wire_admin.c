@@ -13,7 +13,7 @@ static struct frame only_frame(const struct buf *b)
     struct frame f = {0};
 
     rd_assert(frame_parse(b->data, b->size, FRAME_ADMIN_REPLY_MAX, &f, NULL) == 1);
-    rd_assert(f.total == b->size);
+    rd_assert(f.total_size == b->size);
     return f;
 }
 
@@ -66,11 +66,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct frame f;
 
     while (frame_parse(data, size, FRAME_ADMIN_REPLY_MAX, &f, NULL) == 1) {
-        rd_assert(f.total >= FRAME_HEAD && f.total <= size);
+        rd_assert(f.total_size >= FRAME_HEAD && f.total_size <= size);
         try_request(&f);
         try_reply(&f);
-        data += f.total;
-        size -= f.total;
+        data += f.total_size;
+        size -= f.total_size;
     }
     return 0;
 }

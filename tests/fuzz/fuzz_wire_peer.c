@@ -26,7 +26,7 @@ static void try_message(const struct frame *f)
     if (err == 0) {
         encode_done(&msg, &first);
         rd_assert(frame_parse(first.data, first.size, FRAME_PEER_MAX, &again, NULL) == 1);
-        rd_assert(again.total == first.size);
+        rd_assert(again.total_size == first.size);
         rd_assert(peer_decode(&again, &msg) == 0);
         encode_done(&msg, &second);
         rd_assert(first.size == second.size && memcmp(first.data, second.data, first.size) == 0);
@@ -45,7 +45,7 @@ static void try_mended(const struct frame *f)
     if (f->header_size < SUM_FIELD || f->header[f->header_size - SUM_FIELD] != TAG) {
         return;
     }
-    buf_put(&copy, f->header - FRAME_HEAD, f->total);
+    buf_put(&copy, f->header - FRAME_HEAD, f->total_size);
     uint8_t *sum = copy.data + FRAME_HEAD + f->header_size - 4;
     uint32_t crc = crc32c(0, copy.data, (size_t)(sum - copy.data));
     crc = htole32(crc32c(crc, sum + 4, f->payload_size));
@@ -60,11 +60,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct frame f;
 
     while (frame_parse(data, size, FRAME_PEER_MAX, &f, NULL) == 1) {
-        rd_assert(f.total >= FRAME_HEAD && f.total <= size);
+        rd_assert(f.total_size >= FRAME_HEAD && f.total_size <= size);
         try_message(&f);
         try_mended(&f);
-        data += f.total;
-        size -= f.total;
+        data += f.total_size;
+        size -= f.total_size;
     }
     return 0;
 }

@@ -29,31 +29,31 @@ static void check_view(const struct core *c, const struct raft_view *v)
 
     rd_assert(v->term >= before->term);
     rd_assert(v->term > before->term || before->vote == 0 || v->vote == before->vote);
-    rd_assert(v->commit >= before->commit && v->commit <= v->last);
-    rd_assert(v->base >= before->base && v->base <= v->commit);
-    rd_assert(v->saved <= v->last && v->last_term <= v->term);
+    rd_assert(v->commit >= before->commit && v->commit <= v->last_index);
+    rd_assert(v->base_index >= before->base_index && v->base_index <= v->commit);
+    rd_assert(v->durable_index <= v->last_index && v->last_term <= v->term);
     if (v->state == RAFT_LEADER) {
-        rd_assert(v->hard_saved && v->leader == SELF && c->disk.term == v->term &&
+        rd_assert(v->is_hard_state_durable && v->leader == SELF && c->disk.term == v->term &&
                   c->disk.vote == SELF);
         rd_assert(before->state != RAFT_LEADER || before->term != v->term ||
-                  v->last >= before->last);
+                  v->last_index >= before->last_index);
     }
 }
 
 /* Has a committed entry changed? */
 static void check_committed(struct core *c, const struct raft_view *v)
 {
-    struct raft_point p;
+    struct raft_log_point p;
 
-    if (c->committed >= v->base && c->committed > 0) {
-        raft_point_get(c->r, c->committed, &p);
-        rd_assert(p.index == c->committed && p.chain == c->committed_chain);
+    if (c->committed >= v->base_index && c->committed > 0) {
+        raft_get_log_point(c->r, c->committed, &p);
+        rd_assert(p.index == c->committed && p.chain_hash == c->committed_chain);
         raft_point_done(&p);
     }
     if (v->commit > 0) {
-        raft_point_get(c->r, v->commit, &p);
+        raft_get_log_point(c->r, v->commit, &p);
         c->committed = v->commit;
-        c->committed_chain = p.chain;
+        c->committed_chain = p.chain_hash;
         rd_assert(p.membership_index <= p.index && p.term <= v->term);
         raft_point_done(&p);
     }
@@ -131,7 +131,7 @@ static void check_messages(struct core *c, const struct raft_view *v)
 
     rd_assert(c->fx.msgs_count <= MESSAGES_MAX);
     for (uint32_t i = 0; i < c->fx.msgs_count; i++) {
-        const struct raft_out *out = &c->fx.msgs[i];
+        const struct raft_outgoing_msg *out = &c->fx.msgs[i];
         const struct raft_msg *m = &out->msg;
         rd_assert(m->from == SELF && m->to != SELF && uuid_equal(&m->cluster, &v->cluster));
         rd_assert(m->term <= v->term + (has_other_term(m) ? 1 : 0) ||
@@ -159,7 +159,7 @@ static void check_divergence(const struct core *c, const struct raft_event *even
 static void check_reads(struct core *c, const struct raft_view *v)
 {
     for (uint32_t i = 0; i < c->fx.reads_count; i++) {
-        const struct raft_read *read = &c->fx.reads[i];
+        const struct raft_read_result *read = &c->fx.reads[i];
         rd_assert(read->token < c->reads_count && read->code <= 0);
         struct told_read *told = &c->reads[read->token];
         rd_assert(!told->answered);
@@ -184,7 +184,7 @@ void rules_check(struct core *c, const struct raft_event *event)
 
     raft_view_get(c->r, &v);
     check_view(c, &v);
-    if (c->fx.diverged) {
+    if (c->fx.has_log_diverged) {
         check_divergence(c, event);
         c->stopped = true;
     } else {
@@ -193,10 +193,10 @@ void rules_check(struct core *c, const struct raft_event *event)
     check_lease(c, &v);
     check_messages(c, &v);
     check_reads(c, &v);
-    if (c->fx.snapshot) {
-        rd_assert(event->type == RAFT_EV_MESSAGE && c->fx.snapshot == event->message);
-        if (c->fx.snapshot->type == RAFT_MSG_SNAPSHOT) {
-            c->piece = *c->fx.snapshot;
+    if (c->fx.snapshot_msg) {
+        rd_assert(event->type == RAFT_EV_MESSAGE && c->fx.snapshot_msg == event->message);
+        if (c->fx.snapshot_msg->type == RAFT_MSG_SNAPSHOT) {
+            c->piece = *c->fx.snapshot_msg;
             c->piece.data = NULL;
             c->piece.entries = NULL;
         }

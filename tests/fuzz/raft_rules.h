@@ -27,8 +27,8 @@ struct core {
     struct raft_save save; /* in the writer's hands */
     bool saving;
 
-    struct raft_point checkpointed; /* the state on disk is as of it; index 0: there is none */
-    bool installed;                 /* it came as a snapshot */
+    struct raft_log_point checkpointed; /* the state on disk is as of it; index 0: there is none */
+    bool installed;                     /* it came as a snapshot */
 
     struct raft_msg sent[SENT_MAX]; /* the last messages, without what they own */
     uint32_t sent_count;

@@ -166,9 +166,9 @@ static void run_form(struct golden *g, const struct words *w)
 
     g->quiet = true;
     for (uint32_t id = 1; id <= g->membership.members_count; id++) {
-        struct raft_event adopt = {.type = RAFT_EV_ADOPT, .found = {.cluster = &cluster}};
+        struct raft_event adopt = {.type = RAFT_EV_ADOPT, .founding = {.cluster = &cluster}};
         struct raft_event found = {.type = RAFT_EV_FOUND,
-                                   .found = {.cluster = &cluster, .membership = &g->membership}};
+                                   .founding = {.cluster = &cluster, .membership = &g->membership}};
 
         golden_start(g, id);
         golden_step(g, id, id == leader ? &found : &adopt);
@@ -190,7 +190,7 @@ static void run_form(struct golden *g, const struct words *w)
 static void run_adopt(struct golden *g, const struct words *w)
 {
     struct uuid cluster = {.bytes = {0xcc}};
-    struct raft_event e = {.type = RAFT_EV_ADOPT, .found = {.cluster = &cluster}};
+    struct raft_event e = {.type = RAFT_EV_ADOPT, .founding = {.cluster = &cluster}};
 
     golden_step(g, running(g, w->word[1])->id, &e);
 }
@@ -321,11 +321,11 @@ static bool has_word(const struct words *w, const char *word)
 
 static void run_told(struct golden *g, const struct words *w)
 {
-    enum raft_ability disk = has_word(w, "stalled") ? RAFT_STALLED
-                             : has_word(w, "low")   ? RAFT_LOW
-                                                    : RAFT_HEALTHY;
+    enum raft_write_ability disk = has_word(w, "stalled") ? RAFT_STALLED
+                                   : has_word(w, "low")   ? RAFT_LOW
+                                                          : RAFT_HEALTHY;
 
-    raft_set_disk(running(g, w->word[1])->raft, core_id(g, w->word[2]), disk);
+    raft_set_member_disk(running(g, w->word[1])->raft, core_id(g, w->word[2]), disk);
 }
 
 static void run_change(struct golden *g, const struct words *w)
@@ -335,21 +335,22 @@ static void run_change(struct golden *g, const struct words *w)
 
     c.auto_promote = has_word(w, "auto");
     c.force = has_word(w, "force");
-    c.successor = (raft_id)number_of(w, "successor", 0);
-    c.trial = value_of(w, "trial") ? number(value_of(w, "trial")) : 0;
-    c.store = has_word(w, "invited") ? membership_invited : c.store;
+    c.learner_to_promote = (raft_id)number_of(w, "successor", 0);
+    c.trial_entry_index = value_of(w, "trial") ? number(value_of(w, "trial")) : 0;
+    c.store_id = has_word(w, "invited") ? membership_invited : c.store_id;
     golden_step(g, running(g, w->word[1])->id, &e);
 }
 
 static void run_transfer(struct golden *g, const struct words *w)
 {
     bool best = strcmp(w->word[2], "best") == 0;
-    struct raft_event e = {.type = RAFT_EV_TRANSFER,
-                           .transfer = {.target = best ? 0 : core_id(g, w->word[2]),
-                                        .among = {(raft_id)number_of(w, "among", 0)},
-                                        .asker = (raft_id)number_of(w, "asker", 0),
-                                        .timeout_ms = (uint32_t)number_of(w, "patience", 0),
-                                        .grace_ms = (uint32_t)number_of(w, "grace", 0)}};
+    struct raft_event e = {
+        .type = RAFT_EV_TRANSFER,
+        .transfer = {.target = best ? 0 : core_id(g, w->word[2]),
+                     .allowed_targets = {(raft_id)number_of(w, "among", 0)},
+                     .requester_id = (raft_id)number_of(w, "asker", 0),
+                     .timeout_ms = (uint32_t)number_of(w, "patience", 0),
+                     .holder_stop_grace_ms = (uint32_t)number_of(w, "grace", 0)}};
 
     golden_step(g, running(g, w->word[1])->id, &e);
 }
@@ -358,18 +359,19 @@ static void run_host(struct golden *g, const struct words *w)
 {
     const uint32_t failed_ms = (uint32_t)number_of(w, "failed", 0);
 
-    raft_set_host(running(g, w->word[1])->raft, core_id(g, w->word[2]),
-                  (struct successor_host){.applications = number_of(w, "applications", 0),
-                                          .is_drained = number_of(w, "drained", 0),
-                                          .has_lost = failed_ms > 0,
-                                          .lost_ms_ago = failed_ms});
+    raft_set_member_host_facts(
+        running(g, w->word[1])->raft, core_id(g, w->word[2]),
+        (struct successor_host){.application_score = number_of(w, "applications", 0),
+                                .is_drained = number_of(w, "drained", 0),
+                                .has_lost_application = failed_ms > 0,
+                                .application_lost_ms_ago = failed_ms});
 }
 
 static void run_application(struct golden *g, const struct words *w)
 {
     struct golden_core *c = running(g, w->word[1]);
 
-    raft_set_application(c->raft, true, (uint32_t)number_of(w, "grace", 0));
+    raft_set_application_facts(c->raft, true, (uint32_t)number_of(w, "grace", 0));
     golden_step(g, c->id, &(struct raft_event){.type = RAFT_EV_FLUSH});
 }
 
@@ -385,12 +387,12 @@ static void run_retire(struct golden *g, const struct words *w)
 
 static void run_claimed(struct golden *g, const struct words *w)
 {
-    raft_claim_issued(running(g, w->word[1])->raft, g->now + number(w->word[2]));
+    raft_record_issued_claim(running(g, w->word[1])->raft, g->now + number(w->word[2]));
 }
 
 static void run_shortest(struct golden *g, const struct words *w)
 {
-    raft_set_lease_base(running(g, w->word[1])->raft, (uint32_t)number(w->word[2]));
+    raft_set_min_election_timeout(running(g, w->word[1])->raft, (uint32_t)number(w->word[2]));
 }
 
 static void run_stuck(struct golden *g, const struct words *w)
@@ -400,7 +402,7 @@ static void run_stuck(struct golden *g, const struct words *w)
 
 static void run_held(struct golden *g, const struct words *w)
 {
-    raft_claim_held(running(g, w->word[1])->raft, g->now + number(w->word[2]));
+    raft_record_holder_claim(running(g, w->word[1])->raft, g->now + number(w->word[2]));
 }
 
 static void run_renew(struct golden *g, const struct words *w)
@@ -518,14 +520,14 @@ static uint64_t chain_at(const struct golden *g, const struct raft_msg *m)
         const struct vdisk *d = &g->cores[sides[i]].disk;
         const struct raft_entry *e = vdisk_entry(d, m->index);
         if (e && e->term == m->log_term) {
-            return e->chain;
+            return e->chain_hash;
         }
         if (m->index > 0 && d->base.index == m->index) {
-            return d->base.chain;
+            return d->base.chain_hash;
         }
     }
     const struct golden_core *to = &g->cores[m->to]; /* with entries that are not on disk yet */
-    return m->index == to->view.last ? to->view.last_chain : 0;
+    return m->index == to->view.last_index ? to->view.last_chain_hash : 0;
 }
 
 static void run_inject(struct golden *g, const struct words *w)

@@ -83,16 +83,17 @@ void golden_cluster(struct golden *g, uint32_t count, uint32_t members,
         c->id = id;
         c->config = *config;
         c->config.id = id;
-        c->config.store.bytes[0] = (uint8_t)id;
+        c->config.store_id.bytes[0] = (uint8_t)id;
         *m = (struct raft_member){
-            .id = id, .role = RAFT_VOTER, .store = c->config.store, .session = 1};
+            .id = id, .role = RAFT_VOTER, .store_id = c->config.store_id, .added_at_index = 1};
         (void)snprintf(m->address, sizeof m->address, "10.0.0.%" PRIu32 ":7400", id);
     }
 }
 
 struct raft_change golden_addition(const struct golden *g, raft_id id)
 {
-    struct raft_change c = {.kind = RAFT_CHANGE_ADD, .id = id, .store = g->cores[id].config.store};
+    struct raft_change c = {
+        .kind = RAFT_CHANGE_ADD, .id = id, .store_id = g->cores[id].config.store_id};
 
     memcpy(c.address, g->membership.members[id - 1].address, sizeof c.address);
     return c;
@@ -121,7 +122,8 @@ static void past_forget(struct golden_core *c, uint32_t count)
 {
     const struct raft_entry *last = &c->disk.entries[count - 1];
     struct raft_save save = {
-        .base_set = true, .base = {.index = last->index, .term = last->term, .chain = last->chain}};
+        .has_new_base = true,
+        .base = {.index = last->index, .term = last->term, .chain_hash = last->chain_hash}};
 
     rd_assert(count <= c->disk.count);
     for (uint32_t i = 0; i < count; i++) {
@@ -157,7 +159,7 @@ void golden_past(struct golden *g, raft_id id, const struct golden_past *past)
         *e = (struct raft_entry){
             .index = i + 1, .term = past->entries[i].term, .type = RAFT_ENTRY_COMMAND};
         e->data = past_payload(m, &past->entries[i], e);
-        chain = e->chain = raft_chain_after(chain, e);
+        chain = e->chain_hash = raft_next_chain_hash(chain, e);
         c->disk.count++;
     }
     mem_free(m);
@@ -173,7 +175,7 @@ void golden_wipe(struct golden *g, raft_id id)
     rd_assert(!c->started);
     vdisk_done(&c->disk);
     raft_point_done(&c->state);
-    c->config.store.bytes[1] = ++c->disks;
+    c->config.store_id.bytes[1] = ++c->disks;
 }
 
 void golden_start(struct golden *g, raft_id id)
@@ -187,10 +189,11 @@ void golden_start(struct golden *g, raft_id id)
         c->raft->prng = (struct prng){0}; /* it gives only zeros */
     }
     if (!vdisk_is_pristine(&c->disk)) {
-        raft_restore_hard(c->raft, &c->disk.cluster, c->disk.term, c->disk.vote, c->disk.loyal_ms);
+        raft_restore_hard_state(c->raft, &c->disk.cluster, c->disk.term, c->disk.vote,
+                                c->disk.loyal_ms);
     }
     if (c->disk.base.index > 0) {
-        rd_assert(raft_restore_base(c->raft, &c->disk.base) == 0);
+        rd_assert(raft_restore_log_base(c->raft, &c->disk.base) == 0);
     }
     for (uint32_t i = 0; i < c->disk.count; i++) {
         rd_assert(raft_restore_entry(c->raft, &c->disk.entries[i]) == 0);
@@ -247,29 +250,29 @@ static void trace_view(struct golden *g, struct golden_core *c)
         (v.state != c->view.state || v.term != c->view.term || v.leader != c->view.leader)) {
         struct buf why = BUF_INIT;
 
-        if (c->fx.reason.text) {
+        if (c->fx.role_change_reason.text) {
             buf_put_str(&why, ": ");
-            raft_reason_put(&c->fx.reason, &why);
+            raft_reason_format(&c->fx.role_change_reason, &why);
         }
         golden_say(g, "%" PRIu32 " is %s term=%" PRIu64 " leader=%" PRIu32 "%s", c->id,
                    msgs_state_name(v.state), v.term, v.leader, buf_str(&why));
         buf_done(&why);
     }
-    if (c->fx.diverged) {
+    if (c->fx.has_log_diverged) {
         golden_say(g, "%" PRIu32 " must stop: its log has another history", c->id);
     }
-    if (v.last < c->view.last) {
-        golden_say(g, "%" PRIu32 " cut its log from %" PRIu64 " to %" PRIu64, c->id, c->view.last,
-                   v.last);
+    if (v.last_index < c->view.last_index) {
+        golden_say(g, "%" PRIu32 " cut its log from %" PRIu64 " to %" PRIu64, c->id,
+                   c->view.last_index, v.last_index);
     }
-    if (v.base != c->view.base) {
-        golden_say(g, "%" PRIu32 "'s log begins anew after %" PRIu64, c->id, v.base);
+    if (v.base_index != c->view.base_index) {
+        golden_say(g, "%" PRIu32 "'s log begins anew after %" PRIu64, c->id, v.base_index);
     }
     if (v.commit != c->view.commit) {
         golden_say(g, "%" PRIu32 " commit %" PRIu64 " -> %" PRIu64, c->id, c->view.commit,
                    v.commit);
     }
-    if (v.phase >= TRANSFER_HOLD && c->view.phase < TRANSFER_HOLD) {
+    if (v.transfer_phase >= TRANSFER_HOLD && c->view.transfer_phase < TRANSFER_HOLD) {
         golden_say(g, "%" PRIu32 " holds new writes", c->id);
     }
     c->view = v;
@@ -284,7 +287,7 @@ static void say_reason(struct golden *g, const struct golden_core *c, const char
     if (g->quiet) {
         return;
     }
-    raft_reason_put(why, &text);
+    raft_reason_format(why, &text);
     golden_say(g, "%" PRIu32 " %s: %s%s%s", c->id, what, err_name(code), text.size ? ": " : "",
                buf_str(&text));
     buf_done(&text);
@@ -302,7 +305,7 @@ static void trace_effects(struct golden *g, struct golden_core *c)
         golden_say(g, "%" PRIu32 " has given up leadership", c->id);
     }
     for (uint32_t i = 0; i < fx->reads_count; i++) {
-        const struct raft_read *read = &fx->reads[i];
+        const struct raft_read_result *read = &fx->reads[i];
 
         if (read->code) {
             golden_say(g, "%" PRIu32 " read %" PRIu64 ": refused, %s", c->id, read->token,
@@ -313,7 +316,7 @@ static void trace_effects(struct golden *g, struct golden_core *c)
         }
     }
     for (uint32_t i = 0; i < fx->msgs_count; i++) {
-        struct raft_out *o = &fx->msgs[i];
+        struct raft_outgoing_msg *o = &fx->msgs[i];
 
         say_message(g, "", &o->msg, o->after_save ? " [after save]" : "");
         if (o->after_save) {
@@ -337,8 +340,8 @@ static void trace_request(struct golden *g, const struct golden_core *c, enum ra
     } else if (type == RAFT_EV_PROPOSE) {
         golden_say(g, "%" PRIu32 " appends %" PRIu64 "/%" PRIu64, c->id, fx->propose_index,
                    fx->propose_term);
-    } else if ((type == RAFT_EV_CHANGE || type == RAFT_EV_TRANSFER) && fx->request_code) {
-        say_reason(g, c, "refuses", fx->request_code, &fx->refusal);
+    } else if ((type == RAFT_EV_CHANGE || type == RAFT_EV_TRANSFER) && fx->request_error) {
+        say_reason(g, c, "refuses", fx->request_error, &fx->refusal);
     } else if (type == RAFT_EV_CHANGE) {
         golden_say(g, "%" PRIu32 " appends %" PRIu64 "/%" PRIu64, c->id, fx->change_index, term);
     } else if (type == RAFT_EV_TRANSFER) {
@@ -382,13 +385,13 @@ static void trace_save(struct golden *g, raft_id id, const struct raft_save *sav
 {
     struct buf text = BUF_INIT;
 
-    if (save->hard_set) {
+    if (save->has_new_hard_state) {
         buf_printf(&text, " term=%" PRIu64 " vote=%" PRIu32, save->term, save->vote);
     }
-    if (save->base_set) {
+    if (save->has_new_base) {
         buf_printf(&text, "%s %" PRIu64 "/%" PRIu64,
-                   save->reset ? " log begins anew after" : " log begins after", save->base.index,
-                   save->base.term);
+                   save->discards_whole_log ? " log begins anew after" : " log begins after",
+                   save->base.index, save->base.term);
     }
     for (uint32_t i = 0; i < save->entries_count; i++) {
         buf_printf(&text, " %" PRIu64 "/%" PRIu64, save->entries[i].index, save->entries[i].term);
@@ -402,14 +405,14 @@ void golden_save(struct golden *g, raft_id id)
     struct golden_core *c = &g->cores[id];
     struct raft_save *save = &c->saves[c->saves_count];
 
-    if (c->saves_count == GOLDEN_SAVES_MAX || !raft_save_take(c->raft, 1U << 20, save)) {
+    if (c->saves_count == GOLDEN_SAVES_MAX || !raft_take_next_save(c->raft, 1U << 20, save)) {
         golden_say(g, "%" PRIu32 " has nothing to save", id);
         return;
     }
     c->saves_count++;
     c->taken++;
     vdisk_write(&c->disk, save);
-    c->view.base = save->base_set ? save->base.index : c->view.base;
+    c->view.base_index = save->has_new_base ? save->base.index : c->view.base_index;
     if (!g->quiet) {
         trace_save(g, id, save);
     }
@@ -428,8 +431,9 @@ void golden_saved(struct golden *g, raft_id id)
     memmove(&c->saves[0], &c->saves[1], c->saves_count * sizeof c->saves[0]);
     c->done++;
     release(g, c);
-    struct raft_event event = {.type = RAFT_EV_PERSISTED,
-                               .persisted = {.index = save.last, .entry_term = save.last_term}};
+    struct raft_event event = {
+        .type = RAFT_EV_PERSISTED,
+        .persisted = {.index = save.last_index, .entry_term = save.last_term}};
     step(g, c, &event);
     raft_save_done(&save);
 }
@@ -502,7 +506,7 @@ uint32_t golden_deliver(struct golden *g, const struct golden_filter *f, uint32_
         n++;
         if (m.to <= g->count && g->cores[m.to].started) {
             for (uint32_t i = 0; i < m.entries_count; i++) {
-                m.entries[i].chain = 0; /* the checksums of entries are not part of messages */
+                m.entries[i].chain_hash = 0; /* the checksums of entries are not part of messages */
             }
             say_message(g, "gets ", &m, "");
             note_timeout_now(&g->cores[m.to], &m);
@@ -551,20 +555,22 @@ void golden_settle(struct golden *g)
 /* Append what is unusual about this core. */
 static void status_more(const struct golden *g, const struct raft_view *v, struct buf *out)
 {
-    if (v->transfer) {
+    if (v->transfer_target) {
         static const char *const phases[] = {"", ",waiting", "", ",stopping", ",holding", ",told"};
 
-        buf_printf(out, " handing-over=%" PRIu32 "%s", v->transfer, phases[v->phase]);
-        buf_put_str(out, v->phase < TRANSFER_STOP && v->ends_programs ? ",stopped" : "");
+        buf_printf(out, " handing-over=%" PRIu32 "%s", v->transfer_target,
+                   phases[v->transfer_phase]);
+        buf_put_str(
+            out, v->transfer_phase < TRANSFER_STOP && v->transfer_stops_programs ? ",stopped" : "");
     }
-    if (v->claims_after > g->now) {
-        buf_printf(out, " no-claim-for=%" PRIu64, v->claims_after - g->now);
+    if (v->claims_allowed_at > g->now) {
+        buf_printf(out, " no-claim-for=%" PRIu64, v->claims_allowed_at - g->now);
     }
     if (v->removed) {
         buf_put_str(out, " removed");
     }
-    if (v->base) {
-        buf_printf(out, " base=%" PRIu64, v->base);
+    if (v->base_index) {
+        buf_printf(out, " base=%" PRIu64, v->base_index);
     }
 }
 
@@ -580,15 +586,15 @@ void golden_status(struct golden *g, raft_id id)
     }
     raft_view_get(c->raft, &v);
     status_more(g, &v, &more);
-    if (raft_claim_to_issue(c->raft, g->now) != raft_claim_remaining(c->raft, g->now)) {
-        buf_printf(&more, " for-sidecars=%" PRIu32, raft_claim_to_issue(c->raft, g->now));
+    if (raft_issuable_claim_ms(c->raft, g->now) != raft_claim_remaining(c->raft, g->now)) {
+        buf_printf(&more, " for-sidecars=%" PRIu32, raft_issuable_claim_ms(c->raft, g->now));
     }
     golden_say(g,
                "%" PRIu32 " %s term=%" PRIu64 " vote=%" PRIu32 " leader=%" PRIu32 " commit=%" PRIu64
                " last=%" PRIu64 "/%" PRIu64 " saved=%" PRIu64 " lease=%" PRIu32 " claim=%" PRIu32
                "%s",
-               id, msgs_state_name(v.state), v.term, v.vote, v.leader, v.commit, v.last,
-               v.last_term, v.saved, raft_lease_remaining(c->raft, g->now),
+               id, msgs_state_name(v.state), v.term, v.vote, v.leader, v.commit, v.last_index,
+               v.last_term, v.durable_index, raft_lease_remaining(c->raft, g->now),
                raft_claim_remaining(c->raft, g->now), buf_str(&more));
     buf_done(&more);
 }
@@ -596,12 +602,12 @@ void golden_status(struct golden *g, raft_id id)
 static void member_text(const struct raft_member *m, struct buf *out)
 {
     buf_printf(out, " %" PRIu32 " %s@%" PRIu64 "%s", m->id,
-               m->role == RAFT_VOTER ? "voter" : "learner", m->session,
+               m->role == RAFT_VOTER ? "voter" : "learner", m->added_at_index,
                m->auto_promote ? " auto" : "");
-    if (membership_is_invitation(&m->store)) {
+    if (membership_is_invitation(&m->store_id)) {
         buf_put_str(out, " invited");
-    } else if (m->store.bytes[1]) {
-        buf_printf(out, " store=%u.%u", m->store.bytes[0], m->store.bytes[1]);
+    } else if (m->store_id.bytes[1]) {
+        buf_printf(out, " store=%u.%u", m->store_id.bytes[0], m->store_id.bytes[1]);
     }
 }
 
@@ -619,9 +625,10 @@ void golden_members(struct golden *g, raft_id id)
     }
     for (uint32_t i = 0; i < m->tombstones_count; i++) {
         const struct raft_tombstone *t = &m->tombstones[i];
-        buf_printf(&text, "%s %" PRIu32 "@%" PRIu64, i ? "," : "; removed", t->id, t->index);
-        if (t->store.bytes[1]) {
-            buf_printf(&text, " store=%u.%u", t->store.bytes[0], t->store.bytes[1]);
+        buf_printf(&text, "%s %" PRIu32 "@%" PRIu64, i ? "," : "; removed", t->id,
+                   t->removal_index);
+        if (t->store_id.bytes[1]) {
+            buf_printf(&text, " store=%u.%u", t->store_id.bytes[0], t->store_id.bytes[1]);
         }
     }
     for (uint32_t i = 0; raft_removed_peer_at(r, i, &other, &address); i++) {
@@ -652,16 +659,16 @@ void golden_log(struct golden *g, raft_id id)
     struct raft_view v;
 
     raft_view_get(c->raft, &v);
-    if (v.base) {
+    if (v.base_index) {
         buf_printf(&text, "%s after %" PRIu64 "/%" PRIu64 "%s",
-                   v.last == v.base ? "nothing" : "what comes", v.base,
-                   raft_term_at(c->raft, v.base), v.last == v.base ? "" : ": ");
+                   v.last_index == v.base_index ? "nothing" : "what comes", v.base_index,
+                   raft_term_at(c->raft, v.base_index), v.last_index == v.base_index ? "" : ": ");
     }
-    for (raft_index i = v.base + 1; i <= v.last; i++) {
+    for (raft_index i = v.base_index + 1; i <= v.last_index; i++) {
         struct raft_entry e;
 
-        (void)raft_entries(c->raft, i, 1, 1, &e);
-        buf_printf(&text, "%s%" PRIu64 "/%" PRIu64 " %s", i > v.base + 1 ? ", " : "", e.index,
+        (void)raft_read_entries(c->raft, i, 1, 1, &e);
+        buf_printf(&text, "%s%" PRIu64 "/%" PRIu64 " %s", i > v.base_index + 1 ? ", " : "", e.index,
                    e.term, msgs_entry_name(e.type));
         if (e.type == RAFT_ENTRY_COMMAND) {
             buf_printf(&text, " \"%.*s\"", (int)e.data->size, (const char *)e.data->data);

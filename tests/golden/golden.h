@@ -4,12 +4,14 @@
  * Saves wait until the script makes them durable. Time advances only by commands. Each effect of
  * a core is one line of the trace. Threads: one.
  *
- * In a script, lines that start with # and empty lines are comments. Indented lines are the expected
- * trace of the command above them. The first comment has the form that scripts/rules reads. Commands:
+ * In a script, lines that start with # and empty lines are comments. Indented lines are the
+ * expected trace of the command above them. The first comment has the form that scripts/rules
+ * reads. Commands:
  *
  *   cluster N [key=value]...    N empty cores; members (the first so many), T, heartbeat, entries,
  *                               bytes, msgs, window, cache; hasty=1: no timeout is random
- *   past ID term=T vote=V loyal=MS log=T1,T2,...   a disk with entries of these terms; an entry like
+ *   past ID term=T vote=V loyal=MS log=T1,T2,...   a disk with entries of these terms; an entry
+ * like
  *                               T:promote4 changes the membership
  *   ... base=N                  the first N entries are in its state and no longer in its log
  *   wipe ID                     a new empty disk, with another store
@@ -73,8 +75,8 @@ struct golden_core {
     struct raft *raft;
     struct raft_config config;
     struct vdisk disk;
-    struct raft_point state; /* the entry up to which the state on its disk goes */
-    bool installed;          /* that state came as a snapshot */
+    struct raft_log_point state; /* the entry up to which the state on its disk goes */
+    bool installed;              /* that state came as a snapshot */
     struct raft_msg piece; /* header of the last snapshot piece that the core gave to its caller */
     struct raft_effects fx;
     struct raft_view view;                    /* as last traced */
@@ -150,7 +152,7 @@ void golden_advance(struct golden *g, uint64_t ms); /* each core gets its ticks 
 
 /* Write the state up to this entry to the core's disk. */
 void golden_checkpoint(struct golden *g, raft_id id, raft_index index);
-void golden_checkpoint_set(struct golden_core *c, const struct raft_point *at, bool installed);
+void golden_checkpoint_set(struct golden_core *c, const struct raft_log_point *at, bool installed);
 /* The core may forget entries up to this one, which are in the state. */
 void golden_trim(struct golden *g, raft_id id, raft_index index);
 /* Send a piece of the state on the sender's disk. */

@@ -99,7 +99,7 @@ int main(int argc, char **argv)
         return 2;
     }
     script_name = argv[argc - 1];
-    check_set_context(where, NULL);
+    check_set_context_callback(where, NULL);
     read_file(script_name, &file);
     buf_put(&work, file.data, file.size);
     buf_put_u8(&work, '\0');

@@ -6,7 +6,7 @@
 #include "base/check.h"
 #include "golden.h"
 
-void golden_checkpoint_set(struct golden_core *c, const struct raft_point *at, bool installed)
+void golden_checkpoint_set(struct golden_core *c, const struct raft_log_point *at, bool installed)
 {
     struct blob *membership = blob_ref(at->membership);
 
@@ -19,10 +19,10 @@ void golden_checkpoint_set(struct golden_core *c, const struct raft_point *at, b
 void golden_checkpoint(struct golden *g, raft_id id, raft_index index)
 {
     struct golden_core *c = &g->cores[id];
-    struct raft_point at;
+    struct raft_log_point at;
 
-    rd_assert(index >= c->state.index && index <= c->view.saved);
-    raft_point_get(c->raft, index, &at);
+    rd_assert(index >= c->state.index && index <= c->view.durable_index);
+    raft_get_log_point(c->raft, index, &at);
     golden_checkpoint_set(c, &at, false);
     golden_say(g,
                "%" PRIu32 " has checkpointed its state as of %" PRIu64 "/%" PRIu64
@@ -43,15 +43,15 @@ void golden_trim(struct golden *g, raft_id id, raft_index index)
 void golden_piece(struct golden *g, const struct golden_filter *f, uint64_t offset, uint32_t size,
                   bool last)
 {
-    const struct raft_point *at = &g->cores[f->from].state;
+    const struct raft_log_point *at = &g->cores[f->from].state;
     struct blob *data = blob_new(size);
-    struct raft_piece piece = {.to = f->to,
-                               .index = at->index,
-                               .term = at->term,
-                               .chain = at->chain,
-                               .offset = offset,
-                               .done = last,
-                               .data = data};
+    struct raft_snapshot_piece piece = {.to = f->to,
+                                        .index = at->index,
+                                        .term = at->term,
+                                        .chain_hash = at->chain_hash,
+                                        .offset = offset,
+                                        .is_last = last,
+                                        .data = data};
 
     memset(data->data, 0, size);
     golden_step(g, f->from, &(struct raft_event){.type = RAFT_EV_SNAPSHOT_SEND, .piece = &piece});
@@ -60,7 +60,7 @@ void golden_piece(struct golden *g, const struct golden_filter *f, uint64_t offs
 
 void golden_note_piece(struct golden *g, struct golden_core *c)
 {
-    const struct raft_msg *m = c->fx.snapshot;
+    const struct raft_msg *m = c->fx.snapshot_msg;
 
     if (!m) {
         return;
@@ -76,17 +76,18 @@ void golden_taken(struct golden *g, raft_id id, uint64_t has, uint64_t held, boo
 {
     struct golden_core *c = &g->cores[id];
 
-    golden_step(
-        g, id,
-        &(struct raft_event){
-            .type = RAFT_EV_PIECE_TAKEN,
-            .snapshot = {.message = &c->piece, .offset = has, .held = held, .reject = reject}});
+    golden_step(g, id,
+                &(struct raft_event){.type = RAFT_EV_PIECE_TAKEN,
+                                     .snapshot = {.message = &c->piece,
+                                                  .offset = has,
+                                                  .buffered_end = held,
+                                                  .reject = reject}});
 }
 
 void golden_install(struct golden *g, raft_id id, bool told)
 {
     struct golden_core *c = &g->cores[id];
-    const struct raft_point *at = &g->cores[c->piece.from].state;
+    const struct raft_log_point *at = &g->cores[c->piece.from].state;
 
     rd_assert(at->index == c->piece.index && at->term == c->piece.log_term);
     golden_checkpoint_set(c, at, true);
@@ -111,7 +112,7 @@ void golden_needs(struct golden *g, raft_id id)
     } else {
         buf_printf(&text, "entries after %" PRIu64 " are needed", needed);
     }
-    for (uint32_t i = 0; raft_snapshot_wanted(r, i, &who); i++) {
+    for (uint32_t i = 0; raft_next_snapshot_receiver(r, i, &who); i++) {
         buf_printf(&text, "%s %" PRIu32, i ? "," : "; a snapshot by", who);
     }
     golden_say(g, "%" PRIu32 ": %s", id, buf_str(&text));

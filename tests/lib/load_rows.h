@@ -12,8 +12,8 @@ static inline int load_rows(struct state *s, const struct state_rows *rows)
     for (uint32_t i = 0; i < rows->count && err == 0; i++) {
         const struct state_row *row = &rows->rows[i];
         if (!row->deleted) {
-            err = state_load_row(s, rows->bytes.data + row->key_at, row->key_size,
-                                 rows->bytes.data + row->value_at, row->value_size);
+            err = state_load_row(s, rows->bytes.data + row->key_offset, row->key_size,
+                                 rows->bytes.data + row->value_offset, row->value_size);
         }
     }
     return err;

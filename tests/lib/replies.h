@@ -12,8 +12,9 @@ static inline int admin_reply_encode(const struct admin_reply *r, struct buf *ou
     if (r->message) {
         buf_put(&message, r->message->data, r->message->size);
     }
-    int code = admin_reply_put(out, r->id, r->code, r->more, r->leader, buf_str(&message),
-                               r->json ? r->json->data : NULL, r->json ? r->json->size : 0);
+    int code =
+        admin_reply_put(out, r->id, r->code, r->has_more_replies, r->leader_id, buf_str(&message),
+                        r->json ? r->json->data : NULL, r->json ? r->json->size : 0);
     buf_done(&message);
     return code;
 }

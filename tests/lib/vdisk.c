@@ -44,8 +44,8 @@ static void forget(struct vdisk *d, const struct raft_save *save)
 {
     uint32_t gone = (uint32_t)(save->base.index - d->base.index);
 
-    rd_assert(save->base.index > d->base.index || save->reset);
-    if (save->reset || gone > d->count) {
+    rd_assert(save->base.index > d->base.index || save->discards_whole_log);
+    if (save->discards_whole_log || gone > d->count) {
         gone = d->count;
     }
     for (uint32_t i = 0; i < gone; i++) {
@@ -62,20 +62,20 @@ static void forget(struct vdisk *d, const struct raft_save *save)
 
 void vdisk_write(struct vdisk *d, const struct raft_save *save)
 {
-    if (save->hard_set) {
+    if (save->has_new_hard_state) {
         d->cluster = save->cluster;
         d->term = save->term;
         d->vote = save->vote;
-        d->loyal_ms = save->loyal_ms;
+        d->loyal_ms = save->restart_no_vote_ms;
     }
-    if (save->base_set) {
+    if (save->has_new_base) {
         forget(d, save);
     }
-    if (save->first == 0) {
+    if (save->first_index == 0) {
         return;
     }
-    rd_assert(save->first > d->base.index && save->first <= vdisk_last(d) + 1);
-    cut(d, (uint32_t)(save->first - d->base.index - 1));
+    rd_assert(save->first_index > d->base.index && save->first_index <= vdisk_last(d) + 1);
+    cut(d, (uint32_t)(save->first_index - d->base.index - 1));
     if (d->count + save->entries_count > d->capacity) {
         d->capacity = (d->count + save->entries_count) * 2;
         d->entries = mem_realloc(d->entries, d->capacity * sizeof *d->entries);

@@ -11,7 +11,7 @@ struct vdisk {
     raft_term term;
     raft_id vote;
     uint32_t loyal_ms;
-    struct raft_point base;     /* the log begins after it; with a reference */
+    struct raft_log_point base; /* the log begins after it; with a reference */
     struct raft_entry *entries; /* entries[i] has index base + i + 1 */
     uint32_t count;
     uint32_t capacity;

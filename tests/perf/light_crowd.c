@@ -126,7 +126,7 @@ static uint64_t take_varint(struct cursor *in)
 /* `left` is the number, or the size of the bytes. It is 0 if the field is missing. */
 static struct cursor find(struct cursor message, enum field field)
 {
-    while (message.left > 0 && !message.bad) {
+    while (message.left > 0 && !message.has_overrun) {
         uint64_t tag = take_varint(&message), n = take_varint(&message);
         const uint8_t *bytes = tag & 2U ? cursor_bytes(&message, n) : NULL;
 
@@ -316,7 +316,7 @@ static void stream_take(struct client *c, enum kind kind, struct cursor data)
             return;
         }
         kinds[kind].take(c, cursor_over(rest.data, size));
-        buf_drop(in, GRPC_PREFIX + size);
+        buf_drop_front(in, GRPC_PREFIX + size);
     }
 }
 
@@ -380,7 +380,7 @@ static void conn_flush(struct conn *c)
     ssize_t n = c->out.size ? send(c->fd, c->out.data, c->out.size, MSG_NOSIGNAL) : 0;
 
     if (n > 0) {
-        buf_drop(&c->out, (size_t)n);
+        buf_drop_front(&c->out, (size_t)n);
     } else if (n < 0 && errno != EAGAIN) {
         conn_close(c);
     }
@@ -444,7 +444,7 @@ static void take_frames(struct conn *c)
             return;
         }
         take_frame(c, &head, cursor_over(in.data, head.length));
-        buf_drop(&c->in, FRAME_HEAD + head.length);
+        buf_drop_front(&c->in, FRAME_HEAD + head.length);
     }
 }
 

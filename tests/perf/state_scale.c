@@ -67,11 +67,11 @@ static void apply(struct bench *b, struct state_op op)
     b->bytes.size = b->entry.size = 0;
     rd_assert(state_txn_encode(&b->txn, &b->bytes) == 0);
     const struct state_command c = {
-        .quota = UINT64_MAX, .txn = b->bytes.data, .txn_size = b->bytes.size};
+        .quota_bytes = UINT64_MAX, .txn = b->bytes.data, .txn_size = b->bytes.size};
     state_command_encode(&c, &b->entry);
     state_rows_clear(&b->rows);
-    state_apply(b->state, state_index(b->state) + 1, 1, b->entry.data, b->entry.size, &result,
-                &b->rows, NULL);
+    state_apply(b->state, state_applied_index(b->state) + 1, 1, b->entry.data, b->entry.size,
+                &result, &b->rows, NULL);
     rd_assert(result.code == 0);
 }
 
@@ -120,7 +120,7 @@ static void open_watch(struct bench *b, uint32_t number, bool is_prefix)
 {
     uint8_t end[STATE_KEY_MAX];
     const uint8_t *key = key_of(b, 100 * scatter(number, b->watches));
-    struct watch_options wish = {.span = {key, NULL, KEY_SIZE, 0}, .token = number};
+    struct watch_options wish = {.span = {key, NULL, KEY_SIZE, 0}, .owner_token = number};
 
     wish.span = is_prefix ? span_of_prefix(key, KEY_SIZE - 1, end) : wish.span;
     b->open[number] = watch_open(state_watches(b->state), &wish);
@@ -150,11 +150,11 @@ static void measure_load(struct bench *b)
     struct state_rows rows = {0};
     struct state *s = state_new();
 
-    state_data_rows(b->state, &rows);
+    state_export_rows(b->state, &rows);
     start(b);
     rd_assert(load_rows(s, &rows) == 0);
-    rd_assert(state_load_done(s, state_index(b->state), 1, state_revision(b->state),
-                              state_digest(b->state)) == 0);
+    rd_assert(state_finish_load(s, state_applied_index(b->state), 1, state_revision(b->state),
+                                state_digest(b->state)) == 0);
     report(b, "load a row", rows.count, true);
     state_free(s);
     state_rows_done(&rows);
@@ -208,7 +208,7 @@ static void measure(uint32_t keys)
                      .type = STATE_OP_GRANT, .lease = 1 + scatter(i, b->leases), .ttl_s = 60});
     }
     report(b, "grant a lease", b->leases, true);
-    state_set_history_bytes(b->state, HISTORY_BYTES);
+    state_set_history_limit(b->state, HISTORY_BYTES);
     measure_puts(b, "put at level 2, while the history fills");
     measure_puts(b, "put without watches");
     measure_watches(b, false);

@@ -11,16 +11,17 @@ static bool is_known_unable(const struct sim *s, const struct sim_host *h, raft_
     if (id == h->id) {
         return h->stalled;
     }
-    (void)raft_peer_view(node_raft(h->node), id, &peer);
-    return peer.contact == 0 || host_clock(s, h) >= peer.contact + h->timeout_ms ||
+    (void)raft_get_peer_view(node_raft(h->node), id, &peer);
+    return peer.last_reply_at == 0 || host_clock(s, h) >= peer.last_reply_at + h->timeout_ms ||
            (hello && hello->disk == PEER_DISK_STALLED) ||
-           raft_snapshot_needed(node_raft(h->node), id);
+           raft_peer_needs_snapshot(node_raft(h->node), id);
 }
 
 /* All that a change can alter, except the address. 0: it is no member. */
 static uint8_t part_of(const struct raft_member *m)
 {
-    return m ? (uint8_t)(m->role + 4U * m->auto_promote + 8U * membership_is_invitation(&m->store))
+    return m ? (uint8_t)(m->role + 4U * m->auto_promote +
+                         8U * membership_is_invitation(&m->store_id))
              : 0;
 }
 
@@ -29,7 +30,9 @@ void ability_note(struct sim *s, struct sim_host *h, struct sim_unable *out)
     const struct raft_membership *m = raft_membership(node_raft(h->node));
     struct raft_view view;
 
-    node_set_disk(h->node, h->stalled ? PEER_DISK_STALLED : h->low ? PEER_DISK_LOW : PEER_DISK_OK);
+    node_set_disk_state(h->node, h->stalled ? PEER_DISK_STALLED
+                                 : h->low   ? PEER_DISK_LOW
+                                            : PEER_DISK_OK);
     raft_view_get(node_raft(h->node), &view);
     *out = (struct sim_unable){.membership = view.state == RAFT_LEADER ? m->index : 0};
     for (uint32_t i = 0; out->membership && i < m->members_count; i++) {
@@ -67,6 +70,6 @@ void ability_check_turn(struct sim *s, const struct sim_host *h, const struct si
     }
     if (changed && able < membership_quorum(m) && !may_be_forced(s, changed)) {
         sim_breaks(s, h, 31, "appends the membership at %llu, of whose %u voters only %u can write",
-                   (unsigned long long)m->index, membership_voters(m), able);
+                   (unsigned long long)m->index, membership_voter_count(m), able);
     }
 }

@@ -1,5 +1,6 @@
-/* Some hosts have applications: `raftctl exec` in a unit that restarts it, or sidecars that announce
- * themselves. They come late, are stopped, finish, fail and are repaired. placement.c judges. */
+/* Some hosts have applications: `raftctl exec` in a unit that restarts it, or sidecars that
+ * announce themselves. They come late, are stopped, finish, fail and are repaired. placement.c
+ * judges. */
 #include <stdio.h>
 
 #include "sim.h"
@@ -65,7 +66,7 @@ static struct sim_application any_application(struct sim *s, bool has_name)
     a.app.is_exec = sim_dice(s, 3);
     a.app.rank =
         a.app.is_exec ? sim_dice(s, has_name ? 2 : 5) % APPLICATION_RANKS : APPLICATION_OTHER;
-    a.app.grace_ms = a.app.is_exec ? (uint32_t)sim_dice(s, 3) * s->knobs.timeout_ms : 0;
+    a.app.stop_grace_ms = a.app.is_exec ? (uint32_t)sim_dice(s, 3) * s->knobs.timeout_ms : 0;
     if (s->applications.has_checks && a.app.is_exec && sim_dice(s, 2)) {
         a.check_ms = 1 + (uint32_t)sim_dice(s, CHECK_MS_MAX);
     }
@@ -74,7 +75,7 @@ static struct sim_application any_application(struct sim *s, bool has_name)
 
 static void install(struct sim *s, struct sim_host *h, uint32_t number, struct sim_application a)
 {
-    a.app.command = 1 + number;
+    a.app.command_hash = 1 + number;
     h->programs.copies[number] = a;
     application_set(s, h, number, sim_dice(s, 4) ? SIM_SOUND : SIM_OFF);
     sim_push(s, SIM_EV_EXEC, s->now + within(s, 10), (uint8_t)(h->id - 1))->number = number;
@@ -136,14 +137,14 @@ static bool is_repair(struct copy_of c, enum application_end how)
     uint32_t copies = 0;
 
     for (uint32_t i = 0; i < SIM_EXECS; i++) {
-        copies += p->copies[i].app.is_present && application_group(c.h, i) == c.group;
+        copies += p->copies[i].app.is_connected && application_group(c.h, i) == c.group;
     }
     return c.group >= KIND_NAMED && copies == 1 && how == APPLICATION_STOPPED &&
            p->turn_at >= p->led_at + STANDBY_MS;
 }
 
-/* Returns true if this is the second consecutive short run of a sidecar on a leader. raftd cannot tell
- * that from a crash loop, even if an operator has stopped both runs. */
+/* Returns true if this is the second consecutive short run of a sidecar on a leader. raftd cannot
+ * tell that from a crash loop, even if an operator has stopped both runs. */
 static bool repeats_short_run(struct copy_of c)
 {
     const bool was_short = c.a->was_short;
@@ -170,9 +171,9 @@ static void note_end(struct copy_of c, enum application_end how)
         p->finished |= 1U << c.group;
     } else if (is_repair(c, how)) {
         p->doubted_until[c.group] = 0;
-    } else if (!c.a->app.is_exec || (leads && !(is_stop && c.h->view.ends_programs))) {
+    } else if (!c.a->app.is_exec || (leads && !(is_stop && c.h->view.transfer_stops_programs))) {
         p->doubted_until[c.group] = 2 * c.s->now + by_clock_of(c.h, SUSPECT_MS);
-        c.a->stopped_at = leads && !c.h->view.transfer ? c.s->now : 0;
+        c.a->stopped_at = leads && !c.h->view.transfer_target ? c.s->now : 0;
         c.s->applications.crashed_at[c.group] =
             is_stop ? c.s->applications.crashed_at[c.group] : c.s->now;
     }
@@ -225,8 +226,8 @@ static sim_us waits(struct copy_of c)
     if (leads && !c.a->app.is_exec) {
         c.h->programs.has_run |= 1U << c.group;
         claims_ask(c.s, c.h);
-    } else if (leads && !node_stop_of_holders(c.h->node).is_asked &&
-               exec_hold(c.s, c.h, c.x, c.a->app.grace_ms) && c.x->until) {
+    } else if (leads && !node_holder_stop_request(c.h->node).is_requested &&
+               exec_hold(c.s, c.h, c.x, c.a->app.stop_grace_ms) && c.x->until) {
         c.h->programs.has_run |= 1U << c.group;
         c.x->phase = SIM_EXEC_RUNS;
         return within(c.s, 0.2);
@@ -262,10 +263,10 @@ static sim_us runs(struct copy_of c)
     if (c.a->condition == SIM_EXITS || (!s->applications.is_scripted && sim_dice(s, 100) == 0)) {
         return end(c, APPLICATION_FINISHED);
     }
-    if (!c.a->stops_at && (has_to_stop(c) || node_stop_of_holders(c.h->node).is_asked)) {
-        c.a->stops_at = s->now + 1 + sim_dice(s, 1 + 1000 * (uint64_t)c.a->app.grace_ms);
+    if (!c.a->stops_at && (has_to_stop(c) || node_holder_stop_request(c.h->node).is_requested)) {
+        c.a->stops_at = s->now + 1 + sim_dice(s, 1 + 1000 * (uint64_t)c.a->app.stop_grace_ms);
     }
-    if (!exec_hold(s, c.h, c.x, c.a->app.grace_ms) && c.a->app.is_present) {
+    if (!exec_hold(s, c.h, c.x, c.a->app.stop_grace_ms) && c.a->app.is_connected) {
         return end(c, APPLICATION_FAILED);
     }
     return c.a->stops_at || c.x->until <= s->now ? within(s, 0.1)
@@ -300,7 +301,7 @@ void application_act(struct sim *s, struct sim_host *h, uint64_t number)
         application_set(s, h, number, application_any_condition(s));
     }
     const sim_us wait = !answers(s, h)                ? within(s, 0.5)
-                        : !c.a->app.is_present        ? connect(c)
+                        : !c.a->app.is_connected      ? connect(c)
                         : c.x->phase == SIM_EXEC_ASKS ? waits(c)
                                                       : runs(c);
     sim_push(s, SIM_EV_EXEC, s->now + wait, (uint8_t)(h->id - 1))->number = number;
@@ -315,7 +316,7 @@ void applications_host_up(struct sim *s, struct sim_host *h)
         node_set_priority(h->node, h->programs.priority);
     }
     if (s->applications.has_list) {
-        struct application_list list = {.is_set = true};
+        struct application_list list = {.is_configured = true};
 
         for (uint32_t group = KIND_NAMED; group < SIM_GROUPS; group++) {
             (void)snprintf(list.names[list.count], sizeof *list.names, "%s",
@@ -323,7 +324,7 @@ void applications_host_up(struct sim *s, struct sim_host *h)
             list.count += s->applications.expected >> group & 1;
         }
         sim_trace(s, h, "expects the applications of the groups %x", s->applications.expected);
-        node_set_applications(h->node, &list);
+        node_set_expected_apps(h->node, &list);
     }
 }
 
@@ -339,7 +340,7 @@ void applications_host_down(struct sim_host *h)
 {
     h->programs.has_run = 0;
     for (uint32_t i = 0; i < SIM_EXECS; i++) {
-        h->programs.copies[i].app.is_present = h->programs.copies[i].app.is_starting = false;
+        h->programs.copies[i].app.is_connected = h->programs.copies[i].app.is_starting = false;
     }
     memset(h->programs.doubted_until, 0, sizeof h->programs.doubted_until);
     h->programs.led_at = 0;

@@ -26,7 +26,7 @@ static void slot_remember(struct sim *s, struct sim_host *h, const struct raft_e
     struct sim_slot *slot = &s->slots[e->index];
     for (uint32_t i = 0; i < slot->count; i++) {
         if (slot->seen[i].term == e->term) {
-            if (slot->seen[i].chain != e->chain) {
+            if (slot->seen[i].chain != e->chain_hash) {
                 sim_breaks(s, h, 6, "two logs differ at or before index %llu term %llu",
                            (ull)e->index, (ull)e->term);
             }
@@ -35,7 +35,7 @@ static void slot_remember(struct sim *s, struct sim_host *h, const struct raft_e
     }
     slot->seen = mem_realloc(slot->seen, (slot->count + 1) * sizeof *slot->seen);
     slot->seen[slot->count].term = e->term;
-    slot->seen[slot->count].chain = e->chain;
+    slot->seen[slot->count].chain = e->chain_hash;
     slot->count++;
     if (e->type == RAFT_ENTRY_MEMBERSHIP) {
         members_proposed(s, h, e, save);
@@ -55,12 +55,12 @@ void check_started(struct sim *s, struct sim_host *h)
     h->loyal_until = h->store->disk.term ? host_clock(s, h) + h->store->disk.loyal_ms : 0;
     if (h->view.term < h->store->disk.term ||
         (h->view.term == h->store->disk.term && h->view.vote != h->store->disk.vote) ||
-        h->view.last != states_durable(h->store)) {
+        h->view.last_index != states_durable(h->store)) {
         sim_breaks(s, h, 4,
                    "restarted with term %llu vote %u last %llu, its disk has %llu "
                    "%u %llu",
-                   (ull)h->view.term, h->view.vote, (ull)h->view.last, (ull)h->store->disk.term,
-                   h->store->disk.vote, (ull)states_durable(h->store));
+                   (ull)h->view.term, h->view.vote, (ull)h->view.last_index,
+                   (ull)h->store->disk.term, h->store->disk.vote, (ull)states_durable(h->store));
     }
 }
 
@@ -71,9 +71,9 @@ static void check_leader(struct sim *s, struct sim_host *h, const struct raft_vi
     const struct raft *r = node_raft(h->node);
 
     if (h->view.state == RAFT_LEADER && h->view.term == v->term) {
-        if (v->last < h->view.last) {
-            sim_breaks(s, h, 5, "a leader's log went from %llu back to %llu", (ull)h->view.last,
-                       (ull)v->last);
+        if (v->last_index < h->view.last_index) {
+            sim_breaks(s, h, 5, "a leader's log went from %llu back to %llu",
+                       (ull)h->view.last_index, (ull)v->last_index);
         }
         return;
     }
@@ -95,7 +95,7 @@ static void check_leader(struct sim *s, struct sim_host *h, const struct raft_vi
     while (last > 0 && s->commits[last - 1].committed_in >= v->term) {
         last--;
     }
-    if (last > 0 && (v->last < last || raft_term_at(r, last) != s->commits[last - 1].term)) {
+    if (last > 0 && (v->last_index < last || raft_term_at(r, last) != s->commits[last - 1].term)) {
         sim_breaks(s, h, 7, "leads term %llu without the committed entry %llu of term %llu",
                    (ull)v->term, (ull)last, (ull)s->commits[last - 1].term);
     }
@@ -159,9 +159,9 @@ static raft_index agreed_to(const struct sim *s, const struct sim_host *h,
                             const struct raft_view *v)
 {
     const struct raft *r = node_raft(h->node);
-    raft_index i = min_u64(v->last, s->commits_count);
+    raft_index i = min_u64(v->last_index, s->commits_count);
 
-    while (i > v->base && raft_term_at(r, i) != s->commits[i - 1].term) {
+    while (i > v->base_index && raft_term_at(r, i) != s->commits[i - 1].term) {
         i--;
     }
     return i;
@@ -198,15 +198,15 @@ static void check_commit(struct sim *s, struct sim_host *h, const struct raft_vi
 {
     const struct raft *r = node_raft(h->node);
 
-    if (v->commit < h->view.commit || v->commit > v->last) {
+    if (v->commit < h->view.commit || v->commit > v->last_index) {
         sim_breaks(s, h, 10, "commit went from %llu to %llu, last is %llu", (ull)h->view.commit,
-                   (ull)v->commit, (ull)v->last);
+                   (ull)v->commit, (ull)v->last_index);
     }
     if (v->commit > s->commits_count) {
         check_new_commits(s, h, v, before);
     }
     for (raft_index i = h->view.commit + 1; i <= v->commit; i++) {
-        if (i < v->base) {
+        if (i < v->base_index) {
             continue; /* it came with a snapshot */
         }
         if (raft_term_at(r, i) != s->commits[i - 1].term) {
@@ -221,7 +221,7 @@ static void check_commit(struct sim *s, struct sim_host *h, const struct raft_vi
 static void check_state(struct sim *s, struct sim_host *h, const struct raft_view *v)
 {
     const struct state *state = node_state(h->node);
-    raft_index applied = state_index(state);
+    raft_index applied = state_applied_index(state);
 
     if (applied < h->applied || applied > v->commit) {
         sim_breaks(s, h, 11, "applied went from %llu to %llu, commit is %llu", (ull)h->applied,
@@ -250,13 +250,13 @@ static void check_state(struct sim *s, struct sim_host *h, const struct raft_vie
 /* The status for users has to agree with the core, without the millisecond that has begun. */
 static void check_public(struct sim *s, struct sim_host *h, const struct raft_view *v)
 {
-    struct node_public p;
+    struct node_status p;
 
-    node_public_get(h->node, host_clock(s, h), &p);
-    uint32_t claim = raft_claim_to_issue(node_raft(h->node), host_clock(s, h));
+    node_status_get(h->node, host_clock(s, h), &p);
+    uint32_t claim = raft_issuable_claim_ms(node_raft(h->node), host_clock(s, h));
     const bool may_pass_on = /* a leader with the priority 0 first looks for a successor */
         s->applications.has_priorities && !h->programs.priority &&
-        (v->transfer || s->now < s->applications.led_since + sim_timeouts(s, 3) ||
+        (v->transfer_target || s->now < s->applications.led_since + sim_timeouts(s, 3) ||
          v->term > s->applications.term);
     if ((p.is_leader != (claim > 1) && (p.is_leader || !may_pass_on)) ||
         p.lease_remaining_ms + (claim > 0) > claim) {
@@ -267,7 +267,7 @@ static void check_public(struct sim *s, struct sim_host *h, const struct raft_vi
         sim_violation(s, h, "says that node %u leads with fence %llu in term %llu of node %u",
                       p.leader, (ull)p.fence, (ull)v->term, v->leader);
     }
-    uint32_t open = h->node->writes.open + h->node->reads.count;
+    uint32_t open = h->node->writes.open_count + h->node->reads.count;
     if (open > SIM_OPEN_MAX * s->knobs.hosts) {
         sim_breaks(s, h, 17, "%u writes and reads open, %u were asked for", open, s->open_count);
     }
@@ -281,7 +281,7 @@ static bool is_removed(const struct sim_host *h)
     view_get(h, &v);
     return v.removed ||
            (h->force.index != 0 && v.state == RAFT_FOLLOWER && h->force.of[h->id - 1].role == 0 &&
-            membership_tombstone(raft_membership(node_raft(h->node)), h->id, &h->store->id));
+            membership_find_tombstone(raft_membership(node_raft(h->node)), h->id, &h->store->id));
 }
 
 /* Reads the membership in force again if it has changed. */
@@ -298,11 +298,12 @@ static void take_membership(struct sim *s, struct sim_host *h)
 
 static void check_founding(struct sim *s, const struct sim_host *h, const struct raft_view *v)
 {
-    if (h->view.last > 0 || v->last == 0 || !uuid_equal(&v->cluster, &h->node->formation.cluster)) {
+    if (h->view.last_index > 0 || v->last_index == 0 ||
+        !uuid_equal(&v->cluster, &h->node->formation.new_cluster_id)) {
         return;
     }
     const struct raft *r = node_raft(h->node);
-    const bool raises = v->last > 1 && raft_term_at(r, 2) == raft_term_at(r, 1);
+    const bool raises = v->last_index > 1 && raft_term_at(r, 2) == raft_term_at(r, 1);
 
     if (raises == s->is_founded_earlier) {
         sim_breaks(s, h, 24, "founds a cluster at level %d", raises ? 2 : 1);
@@ -393,7 +394,7 @@ static void check_acknowledged(struct sim *s, struct sim_host *h, const struct r
                    (ull)host_durable(h));
     }
     view_get(h, &v);
-    if (e && v.term == m->term && m->index > v.base &&
+    if (e && v.term == m->term && m->index > v.base_index &&
         e->term != raft_term_at(node_raft(h->node), m->index)) {
         sim_breaks(s, h, 3, "acknowledges index %llu, durable there is one of term %llu",
                    (ull)m->index, (ull)e->term);
@@ -487,18 +488,18 @@ void check_save_taken(struct sim *s, struct sim_host *h, const struct raft_save 
     }
     bool leading = h->view.state == RAFT_LEADER;
 
-    if (save->first == 0) {
+    if (save->first_index == 0) {
         return;
     }
     if (save->entries_count == 0) {
-        sim_violation(s, h, "a save cuts at %llu and brings nothing", (ull)save->first);
+        sim_violation(s, h, "a save cuts at %llu and brings nothing", (ull)save->first_index);
     }
-    if (leading && h->taken_term == h->view.term && save->first != h->taken_last + 1) {
+    if (leading && h->taken_term == h->view.term && save->first_index != h->taken_last + 1) {
         sim_breaks(s, h, 5, "the leader of term %llu saves from %llu after %llu", (ull)h->view.term,
-                   (ull)save->first, (ull)h->taken_last);
+                   (ull)save->first_index, (ull)h->taken_last);
     }
     h->taken_term = leading ? h->view.term : 0;
-    h->taken_last = save->first + save->entries_count - 1;
+    h->taken_last = save->first_index + save->entries_count - 1;
     for (uint32_t i = 0; i < save->entries_count; i++) {
         const struct raft_entry *e = &save->entries[i];
 
@@ -514,22 +515,23 @@ void check_save_taken(struct sim *s, struct sim_host *h, const struct raft_save 
 static void check_base(struct sim *s, struct sim_host *h, const struct raft_save *save)
 {
     const struct vdisk *d = &h->store->disk;
-    const struct raft_point *base = &save->base;
+    const struct raft_log_point *base = &save->base;
     raft_index kept = base->index + 1;
 
     if (base->index > s->commits_count || base->term != s->commits[base->index - 1].term ||
-        base->chain != s->commits[base->index - 1].chain) {
+        base->chain_hash != s->commits[base->index - 1].chain) {
         sim_breaks(s, h, 10, "the log begins after %llu of term %llu, not committed so",
                    (ull)base->index, (ull)base->term);
     }
-    if (h->store->rows.mark.at.index < base->index) {
+    if (h->store->rows.mark.log_point.index < base->index) {
         sim_breaks(s, h, 11, "forgets entries up to %llu, its state is as of %llu",
-                   (ull)base->index, (ull)h->store->rows.mark.at.index);
+                   (ull)base->index, (ull)h->store->rows.mark.log_point.index);
     }
-    for (raft_index i = kept; save->reset && i <= vdisk_last(d) && i <= s->commits_count; i++) {
+    for (raft_index i = kept;
+         save->discards_whole_log && i <= vdisk_last(d) && i <= s->commits_count; i++) {
         const struct raft_entry *e = vdisk_entry(d, i);
 
-        if (e && e->chain == s->commits[i - 1].chain) {
+        if (e && e->chain_hash == s->commits[i - 1].chain) {
             sim_violation(s, h, "trap 39: a snapshot as of %llu drops the committed entry %llu",
                           (ull)base->index, (ull)i);
         }
@@ -543,21 +545,22 @@ void check_before_write(struct sim *s, struct sim_host *h, const struct raft_sav
     }
     const struct vdisk *d = &h->store->disk;
 
-    if (save->hard_set && (save->term < d->term ||
-                           (save->term == d->term && d->vote != 0 && save->vote != d->vote))) {
+    if (save->has_new_hard_state &&
+        (save->term < d->term ||
+         (save->term == d->term && d->vote != 0 && save->vote != d->vote))) {
         sim_breaks(s, h, 4, "term %llu vote %u is written over term %llu vote %u", (ull)save->term,
                    save->vote, (ull)d->term, d->vote);
     }
     raft_index last = vdisk_last(d);
-    if (save->base_set) {
+    if (save->has_new_base) {
         check_base(s, h, save);
-        last = save->reset || save->base.index > last ? save->base.index : last;
+        last = save->discards_whole_log || save->base.index > last ? save->base.index : last;
     }
-    if (save->first == 0) {
+    if (save->first_index == 0) {
         return;
     }
-    if (save->first > last + 1) {
-        sim_violation(s, h, "a save from %llu leaves a gap after %llu", (ull)save->first,
+    if (save->first_index > last + 1) {
+        sim_violation(s, h, "a save from %llu leaves a gap after %llu", (ull)save->first_index,
                       (ull)last);
     }
 }

@@ -31,7 +31,8 @@ static void check_leases(struct sim *s, struct sim_host *h, const struct raft_vi
  * elections. */
 static void check_basis(struct sim *s, struct sim_host *h, const struct raft_view *v)
 {
-    const mono_ms now = host_clock(s, h), basis = now - raft_quorum_age(node_raft(h->node), now);
+    const mono_ms now = host_clock(s, h),
+                  basis = now - raft_quorum_contact_age(node_raft(h->node), now);
 
     if (h->view.state != RAFT_LEADER || h->view.term != v->term) {
         h->elected_at = now;
@@ -72,7 +73,7 @@ static void check_claim(struct sim *s, struct sim_host *h, raft_term fence)
     }
 }
 
-sim_us claims_tell(struct sim *s, struct sim_host *h, const struct node_public *p)
+sim_us claims_tell(struct sim *s, struct sim_host *h, const struct node_status *p)
 {
     if (s->knobs.bounded_clocks) {
         check_claim(s, h, p->fence);
@@ -82,21 +83,21 @@ sim_us claims_tell(struct sim *s, struct sim_host *h, const struct node_public *
     return s->now + (sim_us)((double)p->lease_remaining_ms * 1000.0 / h->rate);
 }
 
-static void tell(struct sim *s, struct sim_host *h, const struct node_public *p)
+static void tell(struct sim *s, struct sim_host *h, const struct node_status *p)
 {
     sim_us until = claims_tell(s, h, p);
 
-    node_claim_issued(h->node);
+    node_record_issued_claim(h->node);
     h->claim_until = mono_later(until, h->claim_until);
 }
 
 /* A sidecar or HAProxy asks whether this host leads. */
 void claims_ask(struct sim *s, struct sim_host *h)
 {
-    struct node_public p;
+    struct node_status p;
 
     host_begin(s, h);
-    node_public_get(h->node, host_clock(s, h), &p);
+    node_status_get(h->node, host_clock(s, h), &p);
     if (p.is_leader) {
         sim_trace(s, h, "tells that it leads, fence %llu, for %u ms", (ull)p.fence,
                   p.lease_remaining_ms);
@@ -122,8 +123,8 @@ static bool only_probes(const struct sim_host *h, const struct raft_view *v)
 {
     const struct raft_save *save = &h->batch->save;
 
-    return !save->hard_set && !save->first && !save->base_set && v->hard_saved &&
-           v->saved == v->last;
+    return !save->has_new_hard_state && !save->first_index && !save->has_new_base &&
+           v->is_hard_state_durable && v->durable_index == v->last_index;
 }
 
 static void check_numbers(struct sim *s, struct sim_host *h, const struct raft_view *v,
@@ -141,13 +142,14 @@ static void check_numbers(struct sim *s, struct sim_host *h, const struct raft_v
     /* A claim lasts 0.8 T, and 10/8 of that on a slower clock. Each leader that passes it on adds
      * only the rounding of its successor's clock. */
     mono_ms now = host_clock(s, h);
-    if (v->claims_after > now + s->knobs.timeout_ms + hand_overs_before(s, v->term)) {
-        sim_violation(s, h, "trap 51: may not claim for %llu ms", (ull)(v->claims_after - now));
+    if (v->claims_allowed_at > now + s->knobs.timeout_ms + hand_overs_before(s, v->term)) {
+        sim_violation(s, h, "trap 51: may not claim for %llu ms",
+                      (ull)(v->claims_allowed_at - now));
     }
     if (lease > 0 && h->stalled && !only_probes(h, v)) {
         sim_violation(s, h, "trap 44: a lease of %u ms while its disk hangs", lease);
     }
-    if (lease > 0 && (v->phase == TRANSFER_SENT || s->handed_over[v->term])) {
+    if (lease > 0 && (v->transfer_phase == TRANSFER_SENT || s->handed_over[v->term])) {
         sim_violation(s, h, "trap 50: a lease of %u ms in term %llu, which was handed over", lease,
                       (ull)v->term);
     }
@@ -168,10 +170,10 @@ void claims_check(struct sim *s, struct sim_host *h, const struct raft_view *v)
         check_leases(s, h, v);
     }
     /* If leaders hand over only because their disks hang, they pass on every claim. */
-    claim = raft_claim_to_issue(node_raft(h->node), now);
+    claim = raft_issuable_claim_ms(node_raft(h->node), now);
     if (claim > 0 && s->knobs.bounded_clocks && !s->knobs.churn) {
-        const struct node_public p = {.fence = v->term,
-                                      .lease_remaining_ms = (uint32_t)mono_left(now, now + claim)};
+        const struct node_status p = {
+            .fence = v->term, .lease_remaining_ms = (uint32_t)mono_ms_left(now, now + claim)};
         tell(s, h, &p);
     }
 }
@@ -197,10 +199,10 @@ void claims_left_heard(struct sim *s, struct sim_host *h, const struct raft_view
     struct raft_view v;
 
     raft_view_get(node_raft(h->node), &v);
-    if (v.claims_after > before->claims_after || v.term != before->term ||
+    if (v.claims_allowed_at > before->claims_allowed_at || v.term != before->term ||
         v.state != before->state) {
         sim_violation(s, h, "trap 51: hears that claims are gone, and does more than wait less");
     }
-    bool waits = before->claims_after > host_clock(s, h);
-    s->stats.shortened += waits && v.claims_after < before->claims_after;
+    bool waits = before->claims_allowed_at > host_clock(s, h);
+    s->stats.shortened += waits && v.claims_allowed_at < before->claims_allowed_at;
 }

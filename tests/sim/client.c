@@ -85,10 +85,10 @@ static struct blob *op_encode(struct sim *s, const struct sim_op *op)
             (struct state_compare){.type = STATE_COMPARE_MOD_REVISION,
                                    .key = (const uint8_t *)key,
                                    .key_size = (uint16_t)strlen(key),
-                                   .number = op->expect};
+                                   .operand = op->expect};
     } else if (op->kind == SIM_OP_FENCED) {
         txn.compares[txn.compares_count++] =
-            (struct state_compare){.type = STATE_COMPARE_TERM, .number = op->expect};
+            (struct state_compare){.type = STATE_COMPARE_TERM, .operand = op->expect};
     }
     if (state_txn_encode(&txn, &out)) {
         sim_violation(s, NULL, "a transaction cannot be encoded");
@@ -133,7 +133,7 @@ void client_change_start(struct sim *s, struct sim_host *h, uint64_t op,
     mono_ms deadline = s->ops[op].deadline = host_clock(s, h) + patience_ms;
 
     host_begin(s, h);
-    node_change(h->node, op + 1, want, deadline);
+    node_request_change(h->node, op + 1, want, deadline);
     host_end(s, h);
 }
 
@@ -188,7 +188,7 @@ bool client_bootstrap(struct sim *s, struct sim_host *h)
     struct raft_view v;
 
     raft_view_get(node_raft(h->node), &v);
-    if (uuid_is_set(&v.cluster) || v.last > 0) {
+    if (uuid_is_set(&v.cluster) || v.last_index > 0) {
         return false;
     }
     op_start(s, h, client_op(s, h, SIM_OP_BOOT, SIM_BY_PROBE), sim_timeouts(s, 4) / 1000);
@@ -277,7 +277,7 @@ static void raise_floor(struct sim *s, raft_index index, uint64_t revision)
 static void answer_read(struct sim *s, struct sim_host *h, struct sim_op *op)
 {
     const struct state *state = node_state(h->node);
-    raft_index index = state_index(state);
+    raft_index index = state_applied_index(state);
     const struct sim_version *want = model_at(s, op->key, index);
     struct state_kv kv;
     char key[8];

@@ -45,7 +45,7 @@ static bool has_entered(const struct sim *s, const struct attempt *a)
     return a->entry != SIM_NEVER && s->ops[a->entry].state == SIM_OP_DONE && !s->ops[a->entry].code;
 }
 
-/* As lock_queue_check(). */
+/* As lock_queue_check_position(). */
 static int expected(const struct sim *s, const struct attempt *a)
 {
     const struct sim_version *own = key_at(s, a->lease, a->host->applied);
@@ -92,7 +92,8 @@ void contestants_committed(struct sim *s, const struct sim_op *op)
 static void check_holder(struct sim *s, const struct attempt *a)
 {
     struct state_kv kv;
-    int code = lock_queue_holder(&a->call->candidate->queue, node_state(a->host->node), 0, &kv);
+    int code =
+        lock_queue_holder(&a->call->candidate->queue_entry, node_state(a->host->node), 0, &kv);
 
     if (!model_matches(first_at(s, a->host->applied), code ? NULL : &kv)) {
         sim_breaks(s, a->host, 25, "the holder differs from the model");
@@ -122,7 +123,7 @@ void contestant_check_call(struct sim *s, struct attempt *a)
         a->looked_at = a->host->applied;
         check_holder(s, a);
     }
-    if (!call->ask && !call->queue &&
+    if (!call->node_request && !call->queue &&
         (call->sleeps_until > sleep_limit(s, a) || engine_due(a->host) > call->sleeps_until)) {
         sim_breaks(s, a->host, 26, "attempt %llu sleeps until %lld instead of %lld at index %llu",
                    (ull)a->entry, (long long)call->sleeps_until, (long long)sleep_limit(s, a),
@@ -250,7 +251,10 @@ static bool fits(void *attempt, size_t answer_size)
     return true;
 }
 
-static const struct sink sink = {.end = on_end, .cut = on_cut, .hold = on_hold, .fits = fits};
+static const struct call_transport sink = {.end_call = on_end,
+                                           .abort_call = on_cut,
+                                           .watch_for_disconnect = on_hold,
+                                           .has_space_for_answer = fits};
 
 /* ---- Requests ---- */
 
@@ -274,8 +278,8 @@ static struct call *native(struct attempt *a, enum native_op op, uint64_t wait_m
                               .lease = a->ttl_ms ? 0 : a->lease,
                               .ttl_ms = a->ttl_ms};
 
-    return native_call(a->host->calls->frontends, &native_methods[op], &r,
-                       &(struct native_options){.wait_ms = wait_ms}, &sink, a);
+    return native_call_new(a->host->calls->frontends, &native_methods[op], &r,
+                           &(struct native_options){.lock_wait_ms = wait_ms}, &sink, a);
 }
 
 static struct call *lock(struct sim *s, struct attempt *a)
@@ -283,7 +287,7 @@ static struct call *lock(struct sim *s, struct attempt *a)
     uint64_t wait_ms = sim_dice(s, 2) ? UINT32_MAX : sim_dice(s, sim_timeouts(s, 4)) / 1000;
     struct call *call = native(a, NATIVE_LOCK, wait_ms);
 
-    a->wait_ends = call->began + wait_ms;
+    a->wait_ends = call->started_at + wait_ms;
     a->fence_of = fence_of_json;
     call->survives_leader_loss = sim_dice(s, 2);
     return call;
@@ -291,7 +295,8 @@ static struct call *lock(struct sim *s, struct attempt *a)
 
 static struct call *lock_with_new_lease(struct sim *s, struct attempt *a)
 {
-    a->ttl_ms = 1000 * node_lease_ttl_s(a->host->node, 1000 * sim_dice(s, owners_ttl_max_s(s)));
+    a->ttl_ms =
+        1000 * node_round_lease_ttl_s(a->host->node, 1000 * sim_dice(s, owners_ttl_max_s(s)));
     return lock(s, a);
 }
 
@@ -310,10 +315,10 @@ static ProtobufCBinaryData bytes_of(const char *text)
 /* Its request is empty. */
 static struct call *etcd(struct attempt *a, const char *path)
 {
-    const struct etcd_method *m = etcd_find(path);
-    struct call *call = call_new(a->host->calls->frontends, &m->method, &sink, a);
+    const struct etcd_method *m = etcd_find_http_method(path);
+    struct call *call = call_new(a->host->calls->frontends, &m->handler, &sink, a);
     struct pool pool = {0};
-    void *request = etcd_new(&pool, m->request);
+    void *request = etcd_new_protobuf(&pool, m->request_type);
 
     call_add_request(call, request, pool);
     return call;
@@ -351,8 +356,8 @@ static struct call *lock_as_in_etcd(struct sim *s, struct attempt *a)
 static struct call *resign(struct sim *s, struct attempt *a)
 {
     struct call *call = etcd(a, "election/resign");
-    Etcd__LeaderKey *key =
-        etcd_new(&STAILQ_FIRST(&call->inputs)->pool, &etcd__leader_key__descriptor);
+    Etcd__LeaderKey *key = etcd_new_protobuf(&STAILQ_FIRST(&call->pending_requests)->pool,
+                                             &etcd__leader_key__descriptor);
 
     a->resigns = true;
     a->fence = s->contest->wins[a->lease].fence;
@@ -373,10 +378,10 @@ static void start(struct sim *s, struct sim_host *h, uint64_t lease, request_mak
                                   .entry = SIM_NEVER,
                                   .wait_ends = UINT64_MAX};
             host_begin(s, h);
-            calls_begin(h->calls, host_clock(s, h));
+            calls_begin_turn(h->calls, host_clock(s, h));
             a->call = make(s, a);
             a->token = a->call->token;
-            calls_start(a->call);
+            calls_start_call(a->call);
             host_end(s, h);
             return;
         }
@@ -397,7 +402,7 @@ static void notice_disconnections(struct sim *s)
 
         if (h && a->is_abandoned && !a->is_over && h->paused_until <= s->now && sim_dice(s, 3)) {
             host_begin(s, h);
-            calls_abandon(a->call);
+            calls_mark_client_left(a->call);
             host_end(s, h);
         }
     }

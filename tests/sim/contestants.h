@@ -63,7 +63,7 @@ bool sim_run_until(struct sim *s, sim_us until, bool (*goal)(struct sim *s));
 
 void engine_start(struct sim *s, struct sim_host *h);
 void engine_stop(struct sim *s, struct sim_host *h); /* before node_free() */
-void engine_ask(struct sim *s, struct sim_host *h);  /* before node_end() */
+void engine_ask(struct sim *s, struct sim_host *h);  /* before node_end_turn() */
 void engine_answer(struct sim *s, struct sim_host *h, struct node_answer *answer);
 void engine_run(struct sim *s, struct sim_host *h); /* after node_out_clear() */
 mono_ms engine_due(const struct sim_host *h);

@@ -90,7 +90,7 @@ static void give_deadline(struct copy *c, uint32_t number)
     if (!lingers(c, number) && c->sim->now < p->kill_at) {
         p->term_at = when(c, deadline_term_at(d));
         p->kill_at = when(c, deadline_kill_at(d));
-    } else if (lingers(c, number) && d->is_short) { /* the filter */
+    } else if (lingers(c, number) && d->has_short_ttl) { /* the filter */
         p->kill_at = when(c, deadline_kill_at(d));
     } else if (lingers(c, number) && copy_clock(c) + LINGER_MS < d->ends_at) {
         p->kill_at = when(c, d->ends_at - SLACK_MS);
@@ -146,17 +146,19 @@ static void carry_out(struct copy *c, const struct effect *effect)
         copy_send(c, &effect->query);
     } else if (effect->type == EFFECT_GUARD) {
         c->guardian = c->supervisor;
-        c->has_guardian = c->supervisor.guarded != 0;
+        c->has_guardian = c->supervisor.guarded_revision != 0;
     } else if (effect->type == EFFECT_START) {
-        start(c, effect->resource);
+        start(c, effect->resource_index);
     } else if (effect->type == EFFECT_STOP) {
-        stop(c, &c->parts[effect->resource]);
+        stop(c, &c->parts[effect->resource_index]);
     }
-    for (uint32_t i = 0; effect->type == EFFECT_DEADLINE && i < c->supervisor.tenure.started; i++) {
+    for (uint32_t i = 0; effect->type == EFFECT_DEADLINE && i < c->supervisor.tenure.started_count;
+         i++) {
         give_deadline(c, i);
     }
-    for (uint32_t i = 0; effect->type == EFFECT_PAUSE && i < c->supervisor.tenure.started; i++) {
-        if (c->supervisor.settings.resources[i].is_watched) {
+    for (uint32_t i = 0; effect->type == EFFECT_PAUSE && i < c->supervisor.tenure.started_count;
+         i++) {
+        if (c->supervisor.settings.resources[i].is_health_monitored) {
             c->parts[i].up_at = c->sim->now + time_to_work(c->sim);
         }
     }
@@ -165,7 +167,7 @@ static void carry_out(struct copy *c, const struct effect *effect)
 void copy_tell(struct copy *c, const struct supervisor_event *event)
 {
     static struct supervisor_effects effects;
-    const enum phase before = c->supervisor.phase;
+    const enum supervisor_phase before = c->supervisor.phase;
 
     if (before == PHASE_DONE) {
         return;
@@ -186,7 +188,7 @@ void copy_tell(struct copy *c, const struct supervisor_event *event)
 
 static void report(struct copy *c, uint32_t number)
 {
-    struct supervisor_event event = {.resource = number, .trouble.text = "a fault"};
+    struct supervisor_event event = {.resource_index = number, .error.text = "a fault"};
     struct part *p = &c->parts[number];
     struct sim *s = c->sim;
 
@@ -195,7 +197,7 @@ static void report(struct copy *c, uint32_t number)
         p->term_at = SIM_NEVER;
     } else if (s->now >= gone_at(p) && (p->is_stopped || p->ends_at != SIM_NEVER)) {
         event.type = EVENT_DOWN;
-        event.trouble.ending = c->program ? program_ending(c->program) : ENDING_RELEASED;
+        event.error.release_cause = c->program ? program_ending(c->program) : ENDING_RELEASED;
         p->ends_at = 0;
     } else if (c->program) {
         if (!program_report(c->program, number, &event)) {
@@ -203,12 +205,12 @@ static void report(struct copy *c, uint32_t number)
         }
     } else if (s->now >= p->up_at) {
         event.type = s->recovering || sim_dice(s, 20) ? EVENT_UP : EVENT_FAILED;
-        event.trouble.code = -RD_EINVALID;
+        event.error.code = -RD_EINVALID;
         p->up_at = SIM_NEVER;
         event.is_starting = c->fails_check && number == 0;
     } else if (c->fails_check && number == 0 && !p->is_stopped && !sim_dice(s, 4)) {
         event.type = EVENT_CHECK_FAILED;
-        event.began = copy_clock(c);
+        event.check_started_at = copy_clock(c);
     } else if (p->is_stopped && !sim_dice(s, 20)) {
         event.type = EVENT_STUCK;
     } else {
@@ -219,8 +221,8 @@ static void report(struct copy *c, uint32_t number)
 
 static void take_turn(struct copy *c)
 {
-    static const struct fitness fit = {.status = FITNESS_FIT},
-                                unfit = {.status = FITNESS_UNFIT, .why = "unfit"};
+    static const struct host_fitness fit = {.status = FITNESS_FIT},
+                                     unfit = {.status = FITNESS_UNFIT, .why = "unfit"};
     const struct tenure *t = &c->supervisor.tenure;
     const struct parcel *p;
 
@@ -230,11 +232,11 @@ static void take_turn(struct copy *c)
         const bool is_unfit =
             c->kind == &claim_of_lock && !c->sim->recovering && !sim_dice(c->sim, 200);
 
-        c->fails_check = c->supervisor.settings.check_age_ms && !c->sim->recovering &&
+        c->fails_check = c->supervisor.settings.max_check_age_ms && !c->sim->recovering &&
                          c->fails_check != !sim_dice(c->sim, 20);
         copy_tell(c, &(struct supervisor_event){.type = EVENT_FITNESS,
                                                 .check_error = c->fails_check ? "it fails" : NULL,
-                                                .has_passed = !c->fails_check,
+                                                .has_check_passed = !c->fails_check,
                                                 .fitness = is_unfit ? unfit : fit});
     }
     for (uint32_t i = COPY_PARTS; i-- > 0;) {
@@ -254,9 +256,9 @@ static void take_turn(struct copy *c)
 static struct supervisor_settings any_settings(struct copy *c)
 {
     static const struct resource_traits others[] = {
-        {0}, {.linger_ms = LINGER_MS}, {.survives_cgroup = true, .is_watched = true}};
+        {0}, {.linger_ms = LINGER_MS}, {.survives_cgroup = true, .is_health_monitored = true}};
     struct sim *s = c->sim;
-    struct supervisor_settings settings = {.kind = c->kind,
+    struct supervisor_settings settings = {.claim_kind = c->kind,
                                            .ttl_ms = OUTAGE_TTL_MAX_MS,
                                            .grace_ms = sim_dice(s, 3000),
                                            .wait_ms =
@@ -270,11 +272,11 @@ static struct supervisor_settings any_settings(struct copy *c)
     if (c->kind == &claim_of_lock) {
         settings.ttl_ms -= 1000 * sim_dice(s, 3);
         settings.rejoins_queue = sim_dice(s, 2);
-        settings.check_age_ms = sim_dice(s, 2) * 500;
-        settings.prefer_ms = 200 + sim_dice(s, 2000);
+        settings.max_check_age_ms = sim_dice(s, 2) * 500;
+        settings.preferred_delay_ms = 200 + sim_dice(s, 2000);
         c->preferred = (uint32_t)sim_dice(s, 3);
     }
-    c->note_flags = CANDIDATE_ABILITIES | (settings.check_age_ms ? CANDIDATE_STARTS : 0U);
+    c->note_flags = CANDIDATE_ABILITIES | (settings.max_check_age_ms ? CANDIDATE_STARTS : 0U);
     return settings;
 }
 
@@ -286,7 +288,7 @@ static void begin(struct copy *c)
     supervisor_init(&c->supervisor, &settings, copy_clock(c));
     c->starts_at = SIM_NEVER;
     c->has_guardian = false;
-    c->tie = (struct query){0};
+    c->tie = (struct raftd_query){0};
 }
 
 void copy_end(struct copy *c)
@@ -342,7 +344,7 @@ void copy_act(struct sim *s, uint64_t number)
         if (c->supervisor.phase == PHASE_DONE) {
             copy_end(c);
         } else {
-            copy_wake(c, mono_later(when(c, supervisor_due(&c->supervisor)), s->now + 1));
+            copy_wake(c, mono_later(when(c, supervisor_next_timer_at(&c->supervisor)), s->now + 1));
         }
     }
     copy_wake(c, s->now + 1 + sim_dice(s, 100000));
@@ -366,9 +368,9 @@ void copies_hand_over(struct sim *s, struct sim_host *h)
 {
     if (host_is_up(h)) {
         host_begin(s, h);
-        node_change(h->node, ++s->outage->copies->hand_overs,
-                    &(struct peer_change){.kind = PEER_CHANGE_TRANSFER},
-                    host_clock(s, h) + 2 * h->timeout_ms);
+        node_request_change(h->node, ++s->outage->copies->hand_overs,
+                            &(struct peer_change){.kind = PEER_CHANGE_TRANSFER},
+                            host_clock(s, h) + 2 * h->timeout_ms);
         host_end(s, h);
     }
 }
@@ -377,7 +379,7 @@ void copies_disturb(struct sim *s)
 {
     struct copy *c = pick_victim(s);
     const uint64_t dice = sim_dice(s, 8);
-    const bool runs = c->starts_at == SIM_NEVER && !c->supervisor.tenure.is_orphan;
+    const bool runs = c->starts_at == SIM_NEVER && !c->supervisor.tenure.has_raftctl_died;
 
     if (dice < 2 && runs) {
         kill_raftctl(c, dice == 0);

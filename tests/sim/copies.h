@@ -1,6 +1,6 @@
-/* copies.h - copies of two applications, beside the clients of an outage: one under `raftctl lock`, and
- * one under `raftctl exec`. Each copy runs the product's supervisor. Its resources, their enforcers and
- * its link are simulated. Invariant 32. */
+/* copies.h - copies of two applications, beside the clients of an outage: one under `raftctl lock`,
+ * and one under `raftctl exec`. Each copy runs the product's supervisor. Its resources, their
+ * enforcers and its link are simulated. Invariant 32. */
 #ifndef RAFTD_TESTS_SIM_COPIES_H
 #define RAFTD_TESTS_SIM_COPIES_H
 
@@ -12,7 +12,7 @@ enum { COPIES_UNDER_LOCK = 3, COPY_PARCELS = 64, COPY_CALLS = 8, COPY_PARTS = 3 
 
 struct parcel { /* on a link */
     sim_us at;
-    struct query query;
+    struct raftd_query query;
     struct supervisor_event event;
     char cluster_id[40];
     uint32_t recoveries; /* when it was sent */
@@ -59,7 +59,7 @@ struct copy {
     bool watches, saw_claim;     /* the stream of `watch` */
     struct application app;      /* of an exec with a name, as raftd has it */
     uint64_t app_link, app_life; /* on which it was announced */
-    struct query tie;            /* the last request for its lease that raftd has got */
+    struct raftd_query tie;      /* the last request for its lease that raftd has got */
     sim_us tie_ends_at;          /* raftd then revokes that lease; SIM_NEVER: it does not */
 };
 
@@ -104,7 +104,7 @@ bool copies_have_begun(const struct sim *s, sim_us since); /* of both applicatio
 void copy_wake(struct copy *c, sim_us at);
 void copy_connect(struct copy *c);
 void copy_disconnect(struct copy *c);
-void copy_send(struct copy *c, const struct query *query);
+void copy_send(struct copy *c, const struct raftd_query *query);
 void copy_serve(struct copy *c); /* raftd's part: it takes the requests that have arrived */
 /* NULL: no event has arrived. It is valid until the next call. */
 const struct parcel *copy_receive(struct copy *c);

@@ -52,7 +52,7 @@ static void lose_link(struct copy *c)
     c->link = c->requests.count = 0;
     post(c, &c->events)->event = (struct supervisor_event){
         .type = EVENT_LINK_DOWN,
-        .trouble = {.code = -RD_EDAEMON, .is_transient = true, .text = "no raftd"}};
+        .error = {.code = -RD_EDAEMON, .is_transient = true, .text = "no raftd"}};
 }
 
 void copy_connect(struct copy *c)
@@ -72,7 +72,7 @@ void copy_disconnect(struct copy *c)
     c->link = c->requests.count = c->events.count = 0;
 }
 
-void copy_send(struct copy *c, const struct query *query)
+void copy_send(struct copy *c, const struct raftd_query *query)
 {
     if (c->link) {
         post(c, &c->requests)->query = *query;
@@ -95,8 +95,8 @@ static struct parcel *answer(struct copy *c, enum query_type to)
 {
     struct parcel *p = post(c, &c->events);
 
-    p->event =
-        (struct supervisor_event){.type = EVENT_ANSWER, .answer = {.to = to, .where = "a host"}};
+    p->event = (struct supervisor_event){
+        .type = EVENT_ANSWER, .answer = {.query_type = to, .holder_description = "a host"}};
     return p;
 }
 
@@ -108,21 +108,21 @@ static uint32_t failing_ms(const struct copy *c, bool has_failed_check)
 }
 
 /* Takes what an exec with a name says about itself with each `hold`. */
-static void announce(struct copy *c, const struct query *q)
+static void announce(struct copy *c, const struct raftd_query *q)
 {
     struct sim_host *h = c->host;
     const uint32_t start_ms = program_start_ms(c->program);
 
-    if (!c->app.is_present) {
+    if (!c->app.is_connected) {
         c->app =
             (struct application){.is_exec = true, .rank = APPLICATION_TRUSTED, .name = c->name};
         c->app_link = c->link;
         c->app_life = c->life;
         rd_assert(node_application_begin(h->node, &c->app) == 0);
     }
-    c->app.asked_at = host_clock(c->sim, h);
-    c->app.grace_ms = (uint32_t)c->supervisor.settings.grace_ms;
-    c->app.start_ms = start_ms;
+    c->app.claim_requested_at = host_clock(c->sim, h);
+    c->app.stop_grace_ms = (uint32_t)c->supervisor.settings.grace_ms;
+    c->app.start_timeout_ms = start_ms;
     node_application_set_starting(h->node, &c->app, start_ms > 0 || c->app.has_failed_check);
     node_application_fail_check(h->node, &c->app, failing_ms(c, q->has_failed_check));
 }
@@ -132,77 +132,77 @@ static void mind_application(struct copy *c)
 {
     struct sim_host *h = c->host;
 
-    c->app.is_present &= host_is_up(h) && c->app_life == h->life;
-    if (!c->app.is_present || (c->app_link == c->link && c->sim->now >= c->frozen_until)) {
+    c->app.is_connected &= host_is_up(h) && c->app_life == h->life;
+    if (!c->app.is_connected || (c->app_link == c->link && c->sim->now >= c->frozen_until)) {
         return;
     }
     host_begin(c->sim, h);
     if (c->app_link != c->link) {
-        const bool holds = holders_is_holding(&h->holders, c->app_link, host_clock(c->sim, h));
+        const bool holds = holders_has_valid_claim(&h->holders, c->app_link, host_clock(c->sim, h));
 
         node_application_end(h->node, &c->app, holds ? APPLICATION_FAILED : APPLICATION_STOPPED);
     } else if (h->view.state == RAFT_LEADER) {
-        node_application_check(h->node, &c->app);
+        node_application_end_if_hung(h->node, &c->app);
     }
     host_end(c->sim, h);
 }
 
 /* The claim for an exec with a name. During a hand-over, only a holder gets one, and has to
  * stop. */
-static void limit_claim(struct copy *c, const struct query *q, struct node_public *p,
+static void limit_claim(struct copy *c, const struct raftd_query *q, struct node_status *p,
                         struct query_answer *a)
 {
     struct sim_host *h = c->host;
     const mono_ms now = host_clock(c->sim, h);
-    const bool is_asked = node_stop_of_holders(h->node).is_asked;
+    const bool is_asked = node_holder_stop_request(h->node).is_requested;
 
-    if (a->to == QUERY_HOLD) {
+    if (a->query_type == QUERY_HOLD) {
         announce(c, q);
-        node_public_for_holder(h->node, now, p);
+        node_status_for_holder(h->node, now, p);
     }
     if ((is_asked || p->state == NODE_HANDING_OVER) &&
-        !holders_is_holding(&h->holders, c->link, now)) {
+        !holders_has_valid_claim(&h->holders, c->link, now)) {
         p->is_leader = false;
         p->lease_remaining_ms = 0;
     }
-    a->is_asked = is_asked && p->is_leader;
-    c->app.has_claim = a->to == QUERY_HOLD ? p->is_leader : c->app.has_claim;
+    a->is_asked_to_step_down = is_asked && p->is_leader;
+    c->app.has_claim = a->query_type == QUERY_HOLD ? p->is_leader : c->app.has_claim;
 }
 
-static void tell_claim(struct copy *c, const struct query *q)
+static void tell_claim(struct copy *c, const struct raftd_query *q)
 {
     const enum query_type to = q->type;
     struct sim_host *h = c->host;
     const mono_ms now = host_clock(c->sim, h);
     struct query_answer *a = &answer(c, to)->event.answer;
-    struct node_public p;
+    struct node_status p;
 
     host_begin(c->sim, h);
-    node_public_get(h->node, now, &p);
+    node_status_get(h->node, now, &p);
     c->saw_claim = to == QUERY_WATCH ? p.is_leader : c->saw_claim;
     if (c->program) {
         limit_claim(c, q, &p, a);
     }
     if (p.is_leader) {
-        rd_assert(
-            holders_hold(&h->holders, c->link, now, now + p.lease_remaining_ms, c->app.grace_ms));
-        node_claim_held(h->node);
+        rd_assert(holders_record_claim(&h->holders, c->link, now, now + p.lease_remaining_ms,
+                                       c->app.stop_grace_ms));
+        node_record_holder_claim(h->node);
     }
     a->has_more = to == QUERY_WATCH;
-    a->holds = p.is_leader;
+    a->holds_claim = p.is_leader;
     a->fence = p.fence;
     a->remaining_ms = p.lease_remaining_ms;
     c->watches |= to == QUERY_WATCH;
     host_end(c->sim, h);
 }
 
-static void release_claim(struct copy *c, enum ending ending)
+static void release_claim(struct copy *c, enum release_cause ending)
 {
     struct sim_host *h = c->host;
 
     (void)answer(c, QUERY_RELEASE);
     host_begin(c->sim, h);
-    if (c->app.is_present) {
+    if (c->app.is_connected) {
         node_application_fail_check(h->node, &c->app, failing_ms(c, ending == ENDING_CHECK_FAILED));
         node_application_end(h->node, &c->app,
                              ending == ENDING_STOPPED ? APPLICATION_STOPPED : APPLICATION_FAILED);
@@ -233,11 +233,11 @@ static void read_answer(const void *json, struct parcel *p)
     a->revision = number_in(json, "\"revision\":", 10);
     a->fence = number_in(json, "\"fence\":", 10);
     a->remaining_ms = number_in(json, "\"lease_remaining_ms\":", 10);
-    a->holds = tenants_field(json, "\"holds\":true");
-    a->is_asked = tenants_field(json, "\"stopping\":true");
-    a->is_awaited = tenants_field(json, "\"starting\":true");
+    a->holds_claim = tenants_field(json, "\"holds\":true");
+    a->is_asked_to_step_down = tenants_field(json, "\"stopping\":true");
+    a->is_start_awaited = tenants_field(json, "\"starting\":true");
     a->is_drained = tenants_field(json, "\"drained\":true");
-    a->pause = tenants_field(json, "\"paused\":{") ? "it is paused" : NULL;
+    a->pause_description = tenants_field(json, "\"paused\":{") ? "it is paused" : NULL;
     a->is_paused_here = tenants_field(json, "\"paused_here\":true");
     a->has_better_candidate = tenants_field(json, "\"outdone\":true");
     a->is_last_resort = tenants_field(json, "\"last_resort\":true");
@@ -265,7 +265,7 @@ static void on_end(void *call, const void *json, const struct call_error *error)
     struct parcel *p = is_wanted(k) ? answer(k->copy, k->to) : NULL;
 
     if (p && error) {
-        p->event.trouble = (struct trouble){
+        p->event.error = (struct error_details){
             .code = error->code, .is_transient = error->code != -RD_ENO_LEASE, .text = "refused"};
         p->event.answer.is_evicted = error->json && strstr(error->json, "evicted");
     } else if (p && json) {
@@ -296,9 +296,10 @@ static bool fits(void *call, size_t answer_size)
     return true;
 }
 
-static const struct sink sink = {on_message, on_end, on_cut, on_hold, has_room, fits};
+static const struct call_transport sink = {on_message, on_end, on_cut, on_hold, has_room, fits};
 
-static void call_raftd(struct copy *c, enum native_op op, const struct query *q, uint64_t link)
+static void call_raftd(struct copy *c, enum native_op op, const struct raftd_query *q,
+                       uint64_t link)
 {
     struct sim_host *h = c->host;
     struct copy_call *k = c->calls;
@@ -316,36 +317,36 @@ static void call_raftd(struct copy *c, enum native_op op, const struct query *q,
         .value = blob_copy("v", 1),
         .lease = q->lease,
         .ttl_ms = q->ttl_ms,
-        .fence_set = q->only_if_revision || q->fence,
+        .has_fence = q->only_if_revision || q->fence,
         .fence = q->only_if_revision | q->fence,
         .member_id = !link               ? 0
                      : op == NATIVE_MOVE ? h->id
                                          : c->preferred,
-        .record_flags = c->note_flags | (q->has_paused ? CANDIDATE_PAUSED : 0U) |
-                        (q->is_check_failing ? CANDIDATE_UNCONFIRMED : 0U) |
-                        (q->is_proven ? CANDIDATE_PROVEN : 0U),
-        .yields = true,
-        .runs = q->runs};
+        .status_record_flags = c->note_flags | (q->is_holder_paused ? CANDIDATE_PAUSED : 0U) |
+                               (q->is_check_failing ? CANDIDATE_UNCONFIRMED : 0U) |
+                               (q->has_passed_as_standby ? CANDIDATE_PROVEN : 0U),
+        .yields_when_asked = true,
+        .work_is_running = q->is_service_ready};
     if (c->program) {
         program_fill(c->program, q, &r);
     }
     host_begin(c->sim, h);
-    calls_begin(h->calls, host_clock(c->sim, h));
+    calls_begin_turn(h->calls, host_clock(c->sim, h));
     *k = (struct copy_call){.copy = c, .link = link, .to = q->type};
-    k->call = native_call(h->calls->frontends, &native_methods[op], &r, &(struct native_options){0},
-                          &sink, k);
-    calls_start(k->call);
+    k->call = native_call_new(h->calls->frontends, &native_methods[op], &r,
+                              &(struct native_options){0}, &sink, k);
+    calls_start_call(k->call);
     host_end(c->sim, h);
 }
 
 void copy_operate(struct copy *c, enum native_op op)
 {
-    call_raftd(c, op, &(struct query){0}, 0);
+    call_raftd(c, op, &(struct raftd_query){0}, 0);
 }
 
 /* ---- raftd's part ---- */
 
-static void serve(struct copy *c, struct query q)
+static void serve(struct copy *c, struct raftd_query q)
 {
     static const enum native_op ops[] = {
         [QUERY_ADD_LEASE] = NATIVE_GRANT,     [QUERY_ENTER_LOCK] = NATIVE_ENTER,
@@ -355,7 +356,7 @@ static void serve(struct copy *c, struct query q)
 
     c->tie = q.type == QUERY_HOLD_LOCK ? q : c->tie;
     if (q.type == QUERY_RELEASE) {
-        release_claim(c, q.ending);
+        release_claim(c, q.release_cause);
     } else if (q.type == QUERY_HOLD || q.type == QUERY_WATCH) {
         tell_claim(c, &q);
     } else {
@@ -369,7 +370,7 @@ static void abandon_old_calls(struct copy *c)
         if (k->call && k->link && !is_wanted(k) && host_is_up(c->host)) {
             k->link = 0;
             host_begin(c->sim, c->host);
-            calls_abandon(k->call);
+            calls_mark_client_left(k->call);
             host_end(c->sim, c->host);
         }
     }
@@ -386,7 +387,7 @@ static bool is_linked(struct copy *c)
 void copy_serve(struct copy *c)
 {
     const struct parcel *p;
-    struct node_public view;
+    struct node_status view;
 
     abandon_old_calls(c);
     mind_application(c);
@@ -394,9 +395,9 @@ void copy_serve(struct copy *c)
         serve(c, p->query);
     }
     if (is_linked(c) && c->watches && c->events.count < COPY_PARCELS / 2) {
-        node_public_get(c->host->node, host_clock(c->sim, c->host), &view);
+        node_status_get(c->host->node, host_clock(c->sim, c->host), &view);
         if (view.is_leader != c->saw_claim) {
-            tell_claim(c, &(struct query){.type = QUERY_WATCH});
+            tell_claim(c, &(struct raftd_query){.type = QUERY_WATCH});
         }
     }
     if (c->sim->now >= c->tie_ends_at) {

@@ -38,7 +38,8 @@ static bool fits(void *pauser, size_t answer_size)
 
 static void ask(struct copy *c, bool resumes, bool stops)
 {
-    static const struct sink sink = {.end = on_end, .cut = on_cut, .fits = fits};
+    static const struct call_transport sink = {
+        .end_call = on_end, .abort_call = on_cut, .has_space_for_answer = fits};
     struct pauser *p = &c->sim->outage->copies->pauser;
     struct sim_host *h = c->host;
 
@@ -55,11 +56,11 @@ static void ask(struct copy *c, bool resumes, bool stops)
                          .member = p->member,
                          .recoveries = c->sim->outage->recoveries};
     host_begin(c->sim, h);
-    calls_begin(h->calls, host_clock(c->sim, h));
-    p->call =
-        native_call(h->calls->frontends, &native_methods[resumes ? NATIVE_RESUME : NATIVE_PAUSE],
-                    &r, &(struct native_options){0}, &sink, p);
-    calls_start(p->call);
+    calls_begin_turn(h->calls, host_clock(c->sim, h));
+    p->call = native_call_new(h->calls->frontends,
+                              &native_methods[resumes ? NATIVE_RESUME : NATIVE_PAUSE], &r,
+                              &(struct native_options){0}, &sink, p);
+    calls_start_call(p->call);
     host_end(c->sim, h);
 }
 

@@ -31,7 +31,7 @@ static uint64_t draw_lease(void *host)
     if (h->sim->outage) {
         return ++h->sim->outage->leases;
     }
-    return attempt_of(h, h->calls->running->token)->lease;
+    return attempt_of(h, h->calls->running_call->token)->lease;
 }
 
 void engine_start(struct sim *s, struct sim_host *h)
@@ -42,10 +42,10 @@ void engine_start(struct sim *s, struct sim_host *h)
                                                     .id = h->id,
                                                     .election_timeout_ms = h->timeout_ms,
                                                     .clock = steps_take_no_time,
-                                                    .draw_lease = draw_lease,
+                                                    .random_lease_id = draw_lease,
                                                     .arg = h});
-        (void)calls_add_frontend(h->calls,
-                                 &(struct frontend){.held.max = SIM_ATTEMPTS, .watches.max = 100});
+        (void)calls_add_frontend(h->calls, &(struct frontend){.long_call_slots.max = SIM_ATTEMPTS,
+                                                              .watch_slots.max = 100});
     }
 }
 
@@ -68,7 +68,7 @@ void engine_stop(struct sim *s, struct sim_host *h)
 void engine_drain(struct sim_host *h)
 {
     if (h->calls) {
-        calls_drain(h->calls->frontends);
+        calls_begin_shutdown(h->calls->frontends);
     }
 }
 
@@ -120,7 +120,7 @@ static void mark(struct sim *s, struct attempt *a)
             o->value_size = sizeof a->op;
         }
     }
-    a->call->txn = state_txn_blob(&txn);
+    a->call->txn = state_txn_to_blob(&txn);
     blob_unref(plain);
 }
 
@@ -128,13 +128,13 @@ static void open_op(struct sim *s, struct attempt *a)
 {
     static const enum sim_op_kind kinds[] = {
         [ASK_READ] = SIM_OP_GET, [ASK_RENEW] = SIM_OP_RENEW, [ASK_CONFIRM] = SIM_OP_TIME};
-    struct sim_op *op = owners_op(s, a->host, kinds[a->call->ask], a->lease);
+    struct sim_op *op = owners_op(s, a->host, kinds[a->call->node_request], a->lease);
 
     a->op = s->ops_count - 1;
     a->is_confirmed = false;
     op->deadline = a->call->deadline;
     op->expect = a->resigns ? a->fence : a->entry;
-    if (a->call->ask == ASK_WRITE) {
+    if (a->call->node_request == ASK_WRITE) {
         mark(s, a);
     }
     if (op->kind == SIM_OP_RENEW) {
@@ -152,18 +152,18 @@ void engine_ask(struct sim *s, struct sim_host *h)
     if (!h->calls) {
         return;
     }
-    calls_begin(h->calls, host_clock(s, h));
-    for (struct call *call = TAILQ_FIRST(&h->calls->asking); call && !s->outage;
+    calls_begin_turn(h->calls, host_clock(s, h));
+    for (struct call *call = TAILQ_FIRST(&h->calls->node_request_queue); call && !s->outage;
          call = TAILQ_NEXT(call, link)) {
         open_op(s, attempt_of(h, call->token));
     }
-    calls_ask(h->calls);
+    calls_submit_requests(h->calls);
 }
 
 void engine_answer(struct sim *s, struct sim_host *h, struct node_answer *answer)
 {
     if (s->outage) {
-        calls_answer(h->calls, answer);
+        calls_deliver_answer(h->calls, answer);
         return;
     }
     struct attempt *a = attempt_of(h, answer->token);
@@ -173,7 +173,7 @@ void engine_answer(struct sim *s, struct sim_host *h, struct node_answer *answer
     client_answer(s, h, &for_model);
     a->code = answer->code;
     a->is_confirmed = !answer->code && answer->leases && answer->leases->items[0].remaining_ms > 0;
-    calls_answer(h->calls, answer);
+    calls_deliver_answer(h->calls, answer);
 }
 
 /* ---- Steps ---- */
@@ -181,7 +181,7 @@ void engine_answer(struct sim *s, struct sim_host *h, struct node_answer *answer
 static void follow(struct sim *s, struct attempt *a)
 {
     const struct call *call = a->host->calls->slots[a->token >> 32U].call;
-    bool awaits_answer = call && call->ask && !call->queue;
+    bool awaits_answer = call && call->node_request && !call->queue;
 
     if (a->op != SIM_NEVER && !s->ops[a->op].answered && !awaits_answer) {
         client_give_up(s, &s->ops[a->op]);
@@ -199,9 +199,9 @@ static void run_without_model(struct sim_host *h)
     uint64_t token;
 
     while (watch_take_ready(state_watches(node_state(h->node)), &token)) {
-        calls_wake(h->calls, token);
+        calls_wake_for_watch(h->calls, token);
     }
-    calls_run(h->calls);
+    calls_run_ready_steps(h->calls);
 }
 
 void engine_run(struct sim *s, struct sim_host *h)
@@ -216,7 +216,7 @@ void engine_run(struct sim *s, struct sim_host *h)
         run_without_model(h);
         return;
     }
-    calls_run(h->calls);
+    calls_run_ready_steps(h->calls);
     for (struct attempt *a = s->contest->attempts; a < s->contest->attempts + SIM_ATTEMPTS; a++) {
         if (a->host == h) {
             follow(s, a);
@@ -226,5 +226,5 @@ void engine_run(struct sim *s, struct sim_host *h)
 
 mono_ms engine_due(const struct sim_host *h)
 {
-    return h->calls ? calls_due(h->calls) : UINT64_MAX;
+    return h->calls ? calls_next_due_time(h->calls) : UINT64_MAX;
 }

@@ -36,15 +36,16 @@ void execs_host_down(struct sim_host *h)
 bool exec_hold(struct sim *s, struct sim_host *h, struct sim_exec *x, uint32_t grace_ms)
 {
     mono_ms now = host_clock(s, h);
-    struct node_public p;
+    struct node_status p;
 
     host_begin(s, h);
-    node_public_for_holder(h->node, now, &p);
+    node_status_for_holder(h->node, now, &p);
     if (p.is_leader) {
-        if (!holders_hold(&h->holders, x->client, now, now + p.lease_remaining_ms, grace_ms)) {
+        if (!holders_record_claim(&h->holders, x->client, now, now + p.lease_remaining_ms,
+                                  grace_ms)) {
             sim_violation(s, h, "%u holders are too many", h->holders.count);
         }
-        node_claim_held(h->node);
+        node_record_holder_claim(h->node);
         sim_us until = claims_tell(s, h, &p);
         x->until = mono_later(until, x->until);
         sim_trace(s, h, "tells holder %llu that it leads, fence %llu, for %u ms", (ull)x->client,

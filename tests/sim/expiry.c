@@ -20,7 +20,7 @@ static mono_ms time_until(const struct sim_expiry *x, mono_ms at)
 
 static bool waits_for_proof(const struct sim_host *h)
 {
-    return h->node->leases.asks_count > 0;
+    return h->node->leases.requests_count > 0;
 }
 
 /* The open operation with this position, if it is a keepalive through `h`; else NULL. */
@@ -34,7 +34,7 @@ static struct sim_op *keepalive_of(struct sim *s, const struct sim_host *h, uint
 /* A proposal that a hand-over holds back is repeated after a heartbeat. */
 static void note_hand_over(const struct sim *s, struct sim_host *h)
 {
-    if (h->view.phase >= TRANSFER_HOLD) {
+    if (h->view.transfer_phase >= TRANSFER_HOLD) {
         h->expiry.held_until = h->expiry.ran + s->config.raft.heartbeat_ms;
     }
 }
@@ -79,7 +79,7 @@ static void arrives(struct sim_expiry *x, uint64_t id)
 static bool reaches_leader(const struct sim_host *h)
 {
     return self_reaches_leader(h->node, &h->view) && !node_is_removed(h->node) &&
-           !h->node->lag.is_long;
+           !h->node->lag.is_behind;
 }
 
 void expiry_keepalive(struct sim_host *h, uint64_t id)
@@ -108,8 +108,8 @@ void expiry_hears(struct sim *s, struct sim_host *h, raft_id from, const struct 
 {
     /* The keepalive of a node that is no member does not count, and gets no answer. No message
      * counts of a process that may be a copy. */
-    if (s->outage || copies_awaits_link(h->node, from) ||
-        (!m->is_reply && !trust_peer(h->node, from))) {
+    if (s->outage || copies_is_peer_unverified(h->node, from) ||
+        (!m->is_reply && !trust_accepts_peer(h->node, from))) {
         return;
     }
     if (m->is_reply) {
@@ -162,7 +162,7 @@ static void check_revocation(struct sim *s, struct sim_host *h, const struct raf
         sim_breaks(s, h, 19, "revokes lease %llu with %llu ms left", (ull)id,
                    (ull)time_until(x, t->earliest));
     }
-    if (txn->compares_count != 1 || txn->compares[0].number != e->term) {
+    if (txn->compares_count != 1 || txn->compares[0].operand != e->term) {
         sim_breaks(s, h, 19, "the revocation of lease %llu is not bound to its term", (ull)id);
     }
     t->is_revoked = true;
@@ -180,7 +180,7 @@ static void check_entry(struct sim *s, struct sim_host *h, const struct raft_ent
         return;
     }
     rd_assert(state_txn_decode(c.txn, c.txn_size, &txn) == 0);
-    if (c.request.node == 0) {
+    if (c.request_id.origin_node == 0) {
         check_revocation(s, h, e, &txn);
         return;
     }
@@ -201,12 +201,12 @@ void expiry_proposals(struct sim *s, struct sim_host *h, const struct raft_view 
         h->view.state == RAFT_LEADER || (h->view.vote == h->id && s->leader_of[h->view.term] == 0);
     bool wrote = false;
 
-    for (raft_index i = max_u64(h->view.last, v->base) + 1; i <= v->last; i++) {
+    for (raft_index i = max_u64(h->view.last_index, v->base_index) + 1; i <= v->last_index; i++) {
         raft_term term = raft_term_at(node_raft(h->node), i);
         struct raft_entry e;
 
         if ((led && term == h->view.term) || (v->state == RAFT_LEADER && term == v->term)) {
-            rd_assert(raft_entries(h->node->raft, i, 1, UINT64_MAX, &e) == 1);
+            rd_assert(raft_read_entries(h->node->raft, i, 1, UINT64_MAX, &e) == 1);
             check_entry(s, h, &e, &wrote);
             h->expiry.read_at = expiry_read_noop(&e).as_of ? h->expiry.ran : h->expiry.read_at;
             blob_unref(e.data);
@@ -272,9 +272,9 @@ void expiry_host_up(const struct sim *s, struct sim_host *h)
     struct raft_view view;
 
     *x = (struct sim_expiry){.turn_at = host_clock(s, h),
-                             .watched = state_index(node_state(h->node))};
+                             .watched = state_applied_index(node_state(h->node))};
     raft_view_get(node_raft(h->node), &view);
-    for (raft_index i = view.base + 1; i <= x->watched && !s->outage; i++) {
+    for (raft_index i = view.base_index + 1; i <= x->watched && !s->outage; i++) {
         read_entry(s, x, i);
     }
 }
@@ -354,9 +354,9 @@ static void check_readings(struct sim *s, struct sim_host *h)
 {
     struct sim_expiry *x = &h->expiry;
     mono_ms most = max_u64(s->config.raft.heartbeat_ms, (x->ran - x->began) / 4);
-    bool is_free = h->view.last == h->applied;
+    bool is_free = h->view.last_index == h->applied;
 
-    x->read_at = h->view.transfer ? x->ran : x->read_at;
+    x->read_at = h->view.transfer_target ? x->ran : x->read_at;
     for (uint64_t id = 1; id <= SIM_LEASE_IDS && is_free && x->was_free; id++) {
         if (x->timers[id].granted && x->stopwatches[id].since > x->timers[id].granted &&
             x->ran - x->read_at > most) {
@@ -375,7 +375,8 @@ static void check_reply(struct sim *s, struct sim_host *h, const struct peer_lea
         sim_breaks(s, h, 20, "answers about leases, and does not lead with an applied entry");
     }
     /* A hand-over or a promotion may have ended the leader's lease after the proof. */
-    if (!x->waited && h->force.voters > 1 && !h->view.transfer && x->members == h->force.index &&
+    if (!x->waited && h->force.voters > 1 && !h->view.transfer_target &&
+        x->members == h->force.index &&
         raft_read_lease_remaining(node_raft(h->node), x->turn_at) == 0) {
         sim_breaks(s, h, 20, "answers about leases at once, without a proof that it leads");
     }
@@ -384,15 +385,16 @@ static void check_reply(struct sim *s, struct sim_host *h, const struct peer_lea
         mono_ms least = t->is_asked ? 0 : time_until(x, t->earliest);
         mono_ms most = t->is_revoked ? 0 : time_until(x, t->latest);
 
-        if (item->ttl_s * 1000 != t->ttl_ms || item->is_ending != t->is_revoked ||
+        if (item->ttl_s * 1000 != t->ttl_ms || item->is_being_revoked != t->is_revoked ||
             item->remaining_ms < least || item->remaining_ms > most) {
             sim_breaks(s, h, 20,
                        "says of lease %llu: %llu ms of %llu s, ending %d; true is %llu to %llu of "
                        "%llu ms, ending %d",
-                       (ull)item->id, (ull)item->remaining_ms, (ull)item->ttl_s, item->is_ending,
-                       (ull)least, (ull)most, (ull)t->ttl_ms, t->is_revoked);
+                       (ull)item->id, (ull)item->remaining_ms, (ull)item->ttl_s,
+                       item->is_being_revoked, (ull)least, (ull)most, (ull)t->ttl_ms,
+                       t->is_revoked);
         }
-        if ((item->renews || item->binds_later_leaders) && item->remaining_ms > 0 &&
+        if ((item->renews || item->must_hold_after_failover) && item->remaining_ms > 0 &&
             x->stopwatches[item->id].since > t->granted) {
             sim_breaks(s, h, 19, "promises time for the inherited lease %llu without an entry",
                        (ull)item->id);

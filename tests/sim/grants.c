@@ -178,9 +178,9 @@ void grants_check_state(struct sim *s, struct sim_host *h)
 
     for (uint64_t id = 1; id <= SIM_LEASE_IDS; id++) {
         const struct sim_lease *want = grants_at(s, id, h->applied);
-        const struct state_lease *got = state_lease(state, id);
+        const struct state_lease *got = state_find_lease(state, id);
 
-        if (want ? !got || got->ttl_s != want->ttl_s || got->granted != want->granted
+        if (want ? !got || got->ttl_s != want->ttl_s || got->grant_index != want->granted
                  : got != NULL) {
             sim_breaks(s, h, 20, "lease %llu at index %llu differs from the model", (ull)id,
                        (ull)h->applied);

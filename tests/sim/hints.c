@@ -42,7 +42,7 @@ void hints_setup_calm(struct sim *s, uint32_t hosts, uint32_t timeout)
     s->config.raft.election_timeout_ms = timeout;
     s->config.raft.heartbeat_ms = timeout / 4 / PHASES * PHASES + 4; /* it meets each phase */
     s->config.state_bytes_max = 1U << 30;
-    s->config.apply_max = 256;
+    s->config.apply_entries_max = 256;
     s->level_1 = s->is_founded_earlier = s->recovering = true;
     sim_push(s, SIM_EV_LINKS, 1000, 0);
 }
@@ -71,7 +71,8 @@ static bool all_follow(struct sim *s)
     const struct sim_host *leader = hints_leader_after(s, 0);
 
     for (const struct sim_host *h = s->hosts; leader && h < s->hosts + s->knobs.hosts; h++) {
-        if (!host_is_up(h) || h->view.leader != leader->id || h->view.last != leader->view.last) {
+        if (!host_is_up(h) || h->view.leader != leader->id ||
+            h->view.last_index != leader->view.last_index) {
             return false;
         }
     }

@@ -52,7 +52,7 @@ static void arm(struct sim *s, struct sim_host *h)
     sim_us at = next_turn(s, h);
 
     /* A node may need any number of turns to replay a long log. */
-    raft_index applied = state_index(node_state(h->node));
+    raft_index applied = state_applied_index(node_state(h->node));
     h->restless = at <= s->now && applied == h->restless_at ? h->restless + 1 : 0;
     h->restless_at = applied;
     if (h->restless > SIM_RESTLESS_MAX) {
@@ -91,9 +91,9 @@ static void configure(struct sim *s, struct sim_host *h, struct node_config *con
     h->place += moves(s, h);
     *config = s->config;
     config->raft.id = h->id;
-    config->keeps_rows = s->knobs.checkpoint_chance > 0;
+    config->persists_state = s->knobs.checkpoint_chance > 0;
     config->log_keep_entries = s->knobs.keep_entries;
-    config->log_away_entries = s->seed % 2 * s->knobs.keep_entries;
+    config->log_keep_for_absent = s->seed % 2 * s->knobs.keep_entries;
     config->log_keep_bytes = s->knobs.keep_bytes;
     if (sim_chance(s, s->knobs.keep_apart)) {
         config->log_keep_entries = config->log_keep_bytes = UINT32_MAX;
@@ -102,14 +102,14 @@ static void configure(struct sim *s, struct sim_host *h, struct node_config *con
         config->raft.election_timeout_ms = (uint32_t)sim_range(
             s, 3 * (uint64_t)config->raft.heartbeat_ms, s->knobs.timeout_ms + 1);
     }
-    config->log_hold_bytes = s->knobs.hold_bytes;
-    config->probe_ms = s->seed % 3 ? 0 : 3 * s->knobs.timeout_ms;
-    config->piece_bytes_max = s->knobs.piece_bytes;
-    config->part_bytes = s->seed % 4 == 3 ? 100U << hash64_mix(s->seed, h->life) % 6 : 0;
-    config->raft.store = h->store->id;
+    config->log_catch_up_bytes_max = s->knobs.hold_bytes;
+    config->disk_probe_interval_ms = s->seed % 3 ? 0 : 3 * s->knobs.timeout_ms;
+    config->snapshot_piece_bytes = s->knobs.piece_bytes;
+    config->snapshot_stage_bytes = s->seed % 4 == 3 ? 100U << hash64_mix(s->seed, h->life) % 6 : 0;
+    config->raft.store_id = h->store->id;
     config->raft.seed = prng_next(&s->prng);
     config->incarnation = h->store->incarnation;
-    config->process = h->process = prng_next(&s->prng) | 1;
+    config->process_nonce = h->process = prng_next(&s->prng) | 1;
     config->history_bytes = sim_dice(s, 3) ? sim_dice(s, 8) * 400 : 1 << 20;
     (void)snprintf(config->name, sizeof config->name, "n%u", h->id);
     (void)snprintf(config->address, sizeof config->address, "10.0.%u.%u:7400", h->place, h->id);
@@ -125,9 +125,9 @@ static void restore(struct sim *s, struct sim_host *h)
         return;
     }
     states_restore(h);
-    node_restore_hard(h->node, &h->store->disk.cluster, h->store->disk.term, h->store->disk.vote,
-                      h->store->disk.loyal_ms);
-    if (h->store->disk.base.index > 0 && node_restore_base(h->node, &h->store->disk.base)) {
+    node_restore_hard_state(h->node, &h->store->disk.cluster, h->store->disk.term,
+                            h->store->disk.vote, h->store->disk.loyal_ms);
+    if (h->store->disk.base.index > 0 && node_restore_log_base(h->node, &h->store->disk.base)) {
         sim_violation(s, h, "restart: the beginning of its own log is refused");
     }
     for (uint32_t i = 0; i < h->store->disk.count; i++) {
@@ -143,7 +143,7 @@ static void restore(struct sim *s, struct sim_host *h)
 
 void host_room(struct sim_host *h)
 {
-    const struct node_space room = {
+    const struct node_disk_space room = {
         .low = h->low, .path = "/data", .reserve_bytes = 1U << 30, .log_reserve_bytes = 1U << 30};
 
     if (host_is_up(h)) {
@@ -162,7 +162,7 @@ void host_start(struct sim *s, struct sim_host *h)
     for (size_t i = 0; i < sizeof fresh.bytes; i++) {
         fresh.bytes[i] = (uint8_t)prng_next(&s->prng);
     }
-    config.founds_at_level_1 = s->is_founded_earlier;
+    config.uses_state_level_1 = s->is_founded_earlier;
     h->node = node_new(&config, vdisk_load, &h->store->disk);
     node_set_stall_timeout(h->node, (uint32_t)(s->knobs.stall_after / 1000));
     states_source(h);
@@ -173,7 +173,7 @@ void host_start(struct sim *s, struct sim_host *h)
     h->crash = SIM_CRASH_NONE;
     h->batch = NULL;
     h->stalled = false;
-    h->stall = (struct stall){0};
+    h->stall = (struct stall_commit_times){0};
     h->told_term = h->store->disk.term;
     h->told_vote = h->store->disk.vote;
     h->told_last = states_durable(h->store);
@@ -251,8 +251,9 @@ static void submit(struct sim *s, struct sim_host *h, const struct node_batch *b
     }
     sim_trace(s, h, "saves: batch %llu, term %llu, vote %u, %u entries from %llu, log %s %llu",
               (unsigned long long)batch->seq, (unsigned long long)batch->save.term,
-              batch->save.vote, batch->save.entries_count, (unsigned long long)batch->save.first,
-              batch->save.reset ? "begins anew after" : "begins after",
+              batch->save.vote, batch->save.entries_count,
+              (unsigned long long)batch->save.first_index,
+              batch->save.discards_whole_log ? "begins anew after" : "begins after",
               (unsigned long long)batch->save.base.index);
     check_save_taken(s, h, &batch->save);
     h->batch = batch;
@@ -280,20 +281,21 @@ static void persisted(struct sim *s, struct sim_host *h, uint64_t seq)
     const struct raft_save *save = &h->batch->save;
 
     sim_trace(s, h, "batch %llu is durable", (unsigned long long)seq);
-    if (save->hard_set) {
+    if (save->has_new_hard_state) {
         h->told_term = save->term;
         h->told_vote = save->vote;
     }
-    if (save->base_set) {
+    if (save->has_new_base) {
         s->stats.trims++;
-        h->told_last =
-            save->reset || save->base.index > h->told_last ? save->base.index : h->told_last;
+        h->told_last = save->discards_whole_log || save->base.index > h->told_last
+                           ? save->base.index
+                           : h->told_last;
     }
-    if (save->first) {
-        h->told_last = save->first + save->entries_count - 1;
+    if (save->first_index) {
+        h->told_last = save->first_index + save->entries_count - 1;
     }
     h->batch = NULL;
-    stall_committed(&h->stall, host_clock(s, h) - h->batch_since);
+    stall_record_commit(&h->stall, host_clock(s, h) - h->batch_since);
     node_persisted(h->node, seq);
     if (h->stalled) {
         h->stalled = false;
@@ -308,7 +310,7 @@ void host_begin(struct sim *s, struct sim_host *h)
     s->stats.turns++;
     check_turn_begins(s, h);
     expiry_turn_begins(s, h);
-    node_begin(h->node, host_clock(s, h), SIM_EPOCH_MS + s->now / 1000);
+    node_begin_turn(h->node, host_clock(s, h), SIM_EPOCH_MS + s->now / 1000);
     if (s->is_dense) { /* it changes with each start of the host */
         const uint64_t dice = hash64_mix(hash64_mix(s->seed, h->id), h->life);
 
@@ -373,8 +375,8 @@ static void end_turn(struct sim *s, struct sim_host *h, bool was_persisted)
 
     engine_ask(s, h);
     ability_note(s, h, &unable);
-    node_set_grace(h->node, holders_grace(&h->holders, host_clock(s, h)));
-    struct node_out *out = node_end(h->node);
+    node_set_holder_grace(h->node, holders_max_grace_ms(&h->holders, host_clock(s, h)));
+    struct node_out *out = node_end_turn(h->node);
 
     if (out->fatal == -RD_ECORRUPT && promises_are_broken(h)) {
         sim_trace(s, h, "stops: %s", out->fatal_why);
@@ -412,8 +414,8 @@ static void end_turn(struct sim *s, struct sim_host *h, bool was_persisted)
     }
     states_turn(s, h);
     bool hello = out->hello_changed, targets = out->targets_changed;
-    if (out->reason[0]) {
-        sim_trace(s, h, "says: %s", out->reason);
+    if (out->role_change_reason[0]) {
+        sim_trace(s, h, "says: %s", out->role_change_reason);
     }
     node_out_clear(h->node);
     engine_run(s, h);
@@ -425,7 +427,7 @@ static void end_turn(struct sim *s, struct sim_host *h, bool was_persisted)
     if (hello) {
         network_hello_changed(s, h);
     }
-    if (h->retiring && node_is_retired(h->node) && engine_is_drained(s, h)) {
+    if (h->retiring && node_is_ready_to_exit(h->node) && engine_is_drained(s, h)) {
         retired(s, h);
     }
 }
@@ -445,7 +447,7 @@ static void give(struct sim *s, struct sim_host *h, const struct sim_event *e)
         expiry_hears(s, h, (raft_id)e->peer + 1, e->msg->leases);
     }
     raft_view_get(node_raft(h->node), &before);
-    node_message(h->node, (raft_id)e->peer + 1, e->msg);
+    node_on_message(h->node, (raft_id)e->peer + 1, e->msg);
     if (is_of_claims) {
         claims_left_heard(s, h, &before);
     }
@@ -496,7 +498,7 @@ static bool feed(struct sim *s, struct sim_host *h, struct sim_event *e)
         node_link_down(h->node, (raft_id)e->peer + 1);
         return false;
     case SIM_EV_REFUSAL:
-        node_refused(h->node, (raft_id)e->peer + 1, e->refusal);
+        node_on_peer_refusal(h->node, (raft_id)e->peer + 1, e->refusal);
         return false;
     case SIM_EV_GONE:
         sim_trace(s, h, "gets a hint that node %u is gone", e->peer + 1U);

@@ -298,7 +298,7 @@ int main(int argc, char **argv)
     if (!parse(argc, argv, &o)) {
         return usage();
     }
-    check_set_context(where, NULL);
+    check_set_context_callback(where, NULL);
     if (o.single) {
         struct sim_stats stats = {0};
 

@@ -29,11 +29,11 @@ void members_read(struct sim *s, const struct raft_membership *m, struct sim_mem
     *out = (struct sim_members){.index = m->index, .over_at = SIM_NEVER};
     for (uint32_t i = 0; i < m->members_count; i++) {
         const struct raft_member *member = &m->members[i];
-        const struct sim_store *store = store_by_id(s, member->id, &member->store);
+        const struct sim_store *store = store_by_id(s, member->id, &member->store_id);
 
         out->of[member->id - 1].role = member->role;
         out->of[member->id - 1].auto_promote = member->auto_promote;
-        out->of[member->id - 1].session = member->session;
+        out->of[member->id - 1].session = member->added_at_index;
         out->of[member->id - 1].store = store;
         (void)sscanf(member->address, "10.0.%u.", &out->of[member->id - 1].place);
         out->voters += member->role == RAFT_VOTER;
@@ -93,15 +93,15 @@ uint32_t members_votes(const struct sim_members *m, raft_term term, raft_id cand
 static const struct raft_entry *entry_of(const struct sim_host *h, const struct raft_save *save,
                                          raft_index index)
 {
-    return index >= save->first ? &save->entries[index - save->first]
-                                : vdisk_entry(&h->store->disk, index);
+    return index >= save->first_index ? &save->entries[index - save->first_index]
+                                      : vdisk_entry(&h->store->disk, index);
 }
 
 static bool membership_before(const struct sim *s, const struct sim_host *h,
                               const struct raft_save *save, raft_index index,
                               struct raft_entry *out)
 {
-    const struct raft_point *base = save->base_set ? &save->base : &h->store->disk.base;
+    const struct raft_log_point *base = save->has_new_base ? &save->base : &h->store->disk.base;
 
     while (--index > base->index) {
         const struct raft_entry *e = entry_of(h, save, index);
@@ -186,7 +186,8 @@ static void check_tombstones(struct sim *s, const struct sim_host *h,
 {
     for (uint32_t i = 0; i < raw->members_count; i++) {
         const struct raft_member *m = &raw->members[i];
-        if (membership_tombstone(raw, m->id, &m->store) && !membership_is_invitation(&m->store)) {
+        if (membership_find_tombstone(raw, m->id, &m->store_id) &&
+            !membership_is_invitation(&m->store_id)) {
             sim_breaks(s, h, 13, "the store of node %u was removed and is back at %llu", m->id,
                        (ull)raw->index);
         }
@@ -246,7 +247,7 @@ static void trace_members(struct sim *s, const struct sim_host *h, const struct 
 static void forget_origins(struct sim *s, const struct raft_membership *raw)
 {
     for (uint32_t i = 0; i < raw->tombstones_count; i++) {
-        if (raw->tombstones[i].index == raw->index) {
+        if (raw->tombstones[i].removal_index == raw->index) {
             mem_free(s->origins[raw->tombstones[i].id].applied);
             s->origins[raw->tombstones[i].id] = (struct sim_origin){0};
         }

@@ -48,7 +48,8 @@ static uint32_t tolerated(struct sim *s)
 
         node_health_get(h->node, host_clock(s, h), &health);
         node_links_get(h->node, &health, &links);
-        most = health.by && links.tolerates > most ? links.tolerates : most;
+        most =
+            health.reported_by && links.failures_tolerated > most ? links.failures_tolerated : most;
     }
     return most;
 }
@@ -75,10 +76,10 @@ static void step_down(struct sim *s, struct sim_host *leader)
     const raft_term term = leader->view.term;
 
     host_begin(s, leader);
-    node_retire(leader->node, host_clock(s, leader) + s->knobs.timeout_ms * 4);
+    node_begin_shutdown(leader->node, host_clock(s, leader) + s->knobs.timeout_ms * 4);
     host_end(s, leader);
     const sim_us claims_end = s->now + sim_timeouts(s, 1);
-    while (transfer_is_waiting(leader->view.phase) && s->now < claims_end) {
+    while (transfer_waits_for_apps(leader->view.transfer_phase) && s->now < claims_end) {
         (void)sim_run_until(s, s->now + 1000, NULL);
     }
     (void)sim_run_until(s, s->now + sim_timeouts(s, 0.5), NULL);

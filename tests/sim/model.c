@@ -84,13 +84,14 @@ static void set_key(struct sim *s, uint32_t key, raft_index index, const struct 
  * windows. */
 static bool request_is_new(struct sim *s, const struct sim_host *h, const struct request_id *id)
 {
-    if (id->node == 0 || id->node > s->knobs.hosts || id->seq == 0 || id->seq > 1000000) {
-        sim_violation(s, h, "a committed request is from node %u, number %llu", id->node,
+    if (id->origin_node == 0 || id->origin_node > s->knobs.hosts || id->seq == 0 ||
+        id->seq > 1000000) {
+        sim_violation(s, h, "a committed request is from node %u, number %llu", id->origin_node,
                       (unsigned long long)id->seq);
     }
-    struct sim_origin *o = &s->origins[id->node];
+    struct sim_origin *o = &s->origins[id->origin_node];
 
-    if (id->incarnation < o->incarnation || id->seq < id->floor) {
+    if (id->incarnation < o->incarnation || id->seq < id->lowest_pending_seq) {
         return false;
     }
     if (id->incarnation > o->incarnation) {
@@ -100,8 +101,8 @@ static bool request_is_new(struct sim *s, const struct sim_host *h, const struct
     if (id->seq < o->floor || (id->seq < o->capacity && o->applied[id->seq])) {
         return false;
     }
-    if (id->floor > o->floor) {
-        o->floor = id->floor;
+    if (id->lowest_pending_seq > o->floor) {
+        o->floor = id->lowest_pending_seq;
     }
     if (id->seq >= o->capacity) {
         uint64_t capacity = id->seq * 2 + 16;
@@ -117,14 +118,14 @@ static bool request_is_new(struct sim *s, const struct sim_host *h, const struct
 static int compare(const struct sim *s, const struct state_compare *c, const struct raft_entry *e)
 {
     if (c->type == STATE_COMPARE_TERM) {
-        return (c->number == e->term) == (c->relation == STATE_EQUAL) ? 0 : -RD_ESTALE_FENCE;
+        return (c->operand == e->term) == (c->relation == STATE_EQUAL) ? 0 : -RD_ESTALE_FENCE;
     }
     const struct sim_version *v = model_at(s, model_key_number(c->key, c->key_size), e->index);
     const uint64_t numbers[] = {[STATE_COMPARE_MOD_REVISION] = v ? v->mod : 0,
                                 [STATE_COMPARE_CREATE_REVISION] = v ? v->create : 0,
                                 [STATE_COMPARE_LEASE] = v ? v->lease : 0};
 
-    return c->number == numbers[c->type] ? 0 : -RD_ECONFLICT;
+    return c->operand == numbers[c->type] ? 0 : -RD_ECONFLICT;
 }
 
 /* Its number is in the value, or in a compare that always holds. */
@@ -132,7 +133,7 @@ struct sim_op *model_op(struct sim *s, const struct sim_host *h, const struct st
                         raft_index index)
 {
     bool is_marked = txn->compares_count > 0 && txn->compares[0].relation == STATE_NOT_EQUAL;
-    uint64_t number = is_marked ? txn->compares[0].number - SIM_TERMS_MAX : SIM_NEVER;
+    uint64_t number = is_marked ? txn->compares[0].operand - SIM_TERMS_MAX : SIM_NEVER;
 
     for (uint32_t i = 0; !is_marked && i < txn->ops_count; i++) {
         if (txn->ops[i].type == STATE_OP_PUT && txn->ops[i].value_size >= sizeof number) {
@@ -158,10 +159,11 @@ static void end_lease(struct sim *s, struct sim_lease *lease, raft_index index)
     }
 }
 
-static void delete_keys(struct sim *s, const struct span *keys, raft_index index)
+static void delete_keys(struct sim *s, const struct key_span *keys, raft_index index)
 {
     for (uint32_t key = 0; key < SIM_ALL_KEYS; key++) {
-        if (span_has(keys, model_keys[key], strlen(model_keys[key])) && model_at(s, key, index)) {
+        if (span_has_key(keys, model_keys[key], strlen(model_keys[key])) &&
+            model_at(s, key, index)) {
             set_key(s, key, index, NULL);
         }
     }
@@ -177,7 +179,8 @@ static int run_op(struct sim *s, const struct state_op *o, raft_index index, sim
             return -RD_ELEASE_EXISTS;
         }
         grants_add(s, o, index, sent_at);
-    } else if (o->lease && (!lease || (o->granted_by && lease->granted > o->granted_by))) {
+    } else if (o->lease &&
+               (!lease || (o->max_grant_index && lease->granted > o->max_grant_index))) {
         return -RD_ENO_LEASE;
     } else if (o->type == STATE_OP_REVOKE) {
         end_lease(s, lease, index);
@@ -234,7 +237,8 @@ static void apply_command(struct sim *s, const struct sim_host *h, const struct 
     if (s->level_revision == 0 && state_txn_version(c->txn, c->txn_size) > 1) {
         s->level_revision = ++s->revision;
     }
-    if (c->request.node == 0 && txn->ops_count == 1 && txn->ops[0].type == STATE_OP_REVOKE) {
+    if (c->request_id.origin_node == 0 && txn->ops_count == 1 &&
+        txn->ops[0].type == STATE_OP_REVOKE) {
         struct sim_lease *lease = grants_at(s, txn->ops[0].lease, e->index);
 
         if (run(s, e, txn, 0) == 0) {
@@ -242,12 +246,12 @@ static void apply_command(struct sim *s, const struct sim_host *h, const struct 
         }
         return;
     }
-    if (c->request.node == 0 && e->index == 2) { /* the founder's empty transaction */
+    if (c->request_id.origin_node == 0 && e->index == 2) { /* the founder's empty transaction */
         return;
     }
     struct sim_op *op = model_op(s, h, txn, e->index);
 
-    if (request_is_new(s, h, &c->request)) {
+    if (request_is_new(s, h, &c->request_id)) {
         apply(s, h, e, txn, op);
     }
 }
@@ -273,7 +277,7 @@ void model_commit(struct sim *s, const struct sim_host *h, const struct raft_ent
     }
     s->commits[s->commits_count++] = (struct sim_commit){.term = e->term,
                                                          .committed_in = committed_in,
-                                                         .chain = e->chain,
+                                                         .chain = e->chain_hash,
                                                          .revision = s->revision,
                                                          .noop = expiry_read_noop(e)};
     if (e->type == RAFT_ENTRY_NOOP) {

@@ -324,7 +324,7 @@ static void retire(struct sim *s)
     h->retire_deadline = host_clock(s, h) + sim_range(s, 1, sim_timeouts(s, 6) / 1000);
     sim_trace(s, h, "is asked to stop");
     host_begin(s, h);
-    node_retire(h->node, h->retire_deadline);
+    node_begin_shutdown(h->node, h->retire_deadline);
     engine_drain(h);
     host_end(s, h);
 }

@@ -57,7 +57,7 @@ void network_copy(struct sim *s, const struct peer_msg *from, struct peer_msg *t
     msgs_copy(from, to);
     if (to->type == PEER_RAFT) { /* the checksums of entries are not part of messages */
         for (uint32_t i = 0; i < to->raft.entries_count; i++) {
-            to->raft.entries[i].chain = 0;
+            to->raft.entries[i].chain_hash = 0;
         }
     }
 }
@@ -195,14 +195,14 @@ static bool hello_passes(struct sim *s, struct sim_host *h, struct sim_host *fro
     sim_trace(s, h, "refuses the hello of %u: %s: %s", hello->id, err_name(code), refusal.why);
     if (host_is_up(from)) {
         struct peer_refusal sent = refusal;
-        sent.lacks_data = false;
-        sent.caller = (struct peer_caller){0};
+        sent.own_data_is_missing = false;
+        sent.removed_dialer = (struct peer_removed_dialer){0};
         refusal_post(s, from, h->id, &sent);
     }
     struct peer_refusal own = {.code = code,
-                               .is_lost = refusal.is_lost,
-                               .lacks_data = refusal.lacks_data,
-                               .caller = refusal.caller};
+                               .removed_by_recovery = refusal.removed_by_recovery,
+                               .own_data_is_missing = refusal.own_data_is_missing,
+                               .removed_dialer = refusal.removed_dialer};
     memcpy(own.why, refusal.why, sizeof own.why);
     refusal_post(s, h, hello->id, &own);
     return false;
@@ -232,7 +232,7 @@ static void hello_give(struct sim *s, struct sim_host *h, const struct peer_hell
     network_copy(s, &in, &out);
     peer_msg_done(&in);
     host_begin(s, h);
-    node_hello(h->node, out.hello);
+    node_on_hello(h->node, out.hello);
     if (dialled) {
         node_link_up(h->node, out.hello->id, dialled);
     }
@@ -240,10 +240,10 @@ static void hello_give(struct sim *s, struct sim_host *h, const struct peer_hell
     host_end(s, h);
 }
 
-static const struct node_target *target_of(const struct sim_host *h, raft_id id)
+static const struct node_link_target *target_of(const struct sim_host *h, raft_id id)
 {
-    static struct node_target targets[NODE_TARGETS_MAX];
-    uint32_t n = node_targets(h->node, targets);
+    static struct node_link_target targets[NODE_TARGETS_MAX];
+    uint32_t n = node_list_link_targets(h->node, targets);
 
     for (uint32_t i = 0; i < n; i++) {
         if (targets[i].id == id) {
@@ -266,7 +266,7 @@ void network_targets_changed(struct sim *s, struct sim_host *h)
 {
     for (uint32_t to = 0; to < s->knobs.hosts; to++) {
         struct sim_link *l = &s->links[h->id - 1][to];
-        const struct node_target *t = l->up ? target_of(h, to + 1) : NULL;
+        const struct node_link_target *t = l->up ? target_of(h, to + 1) : NULL;
 
         if (l->up && (!t || network_host_at(s, t->address) != &s->hosts[to])) {
             l->up = false; /* the host closed it itself, so it gets no event */
@@ -297,7 +297,7 @@ static void link_dial(struct sim *s, uint32_t from, uint32_t to)
     struct sim_host *a = &s->hosts[from], *b = &s->hosts[to];
     struct peer_hello hello_a, hello_b;
     uint64_t life_a = a->life, life_b = b->life;
-    const struct node_target *target = target_of(a, b->id);
+    const struct node_link_target *target = target_of(a, b->id);
     char address[RAFT_ADDRESS_SIZE];
 
     (void)snprintf(address, sizeof address, "%s", target ? target->address : "");
@@ -326,7 +326,7 @@ void network_meet(struct sim *s, uint32_t from, uint32_t to)
 static void host_dials(struct sim *s, uint32_t from, uint32_t to)
 {
     struct sim_host *a = &s->hosts[from];
-    const struct node_target *t = target_of(a, to + 1);
+    const struct node_link_target *t = target_of(a, to + 1);
     struct sim_host *b = t ? network_host_at(s, t->address) : NULL;
 
     if (!b && t) { /* no host has this address any more */

@@ -313,8 +313,8 @@ static struct sim_host *pick_member(struct sim *s)
 static bool has_to_be_emptied(const struct sim_host *by, const struct sim_host *h)
 {
     return !vdisk_is_pristine(&h->store->disk) ||
-           membership_tombstone(raft_membership_committed(node_raft(by->node)), h->id,
-                                &h->store->id);
+           membership_find_tombstone(raft_membership_committed(node_raft(by->node)), h->id,
+                                     &h->store->id);
 }
 
 /* The cluster has to let such a host in without the operator. */

@@ -47,18 +47,19 @@ static void continue_with(struct sim *s, struct sim_store *store, struct state *
     o->evicted.since = s->now;
     o->evicted.fence = o->revision = SIM_EPOCH_MS * 1000 + s->now;
     sim_trace(s, NULL, "the cluster continues after entry %llu, with the holder %llu",
-              (ull)state_index(state), (ull)holder_in(state).create_revision);
-    state_forget_origins(state);
-    eviction_after_loss(state, o->revision, NULL);
-    state_data_rows(state, &all.rows);
+              (ull)state_applied_index(state), (ull)holder_in(state).create_revision);
+    state_forget_all_requests(state);
+    eviction_after_data_loss(state, o->revision, NULL);
+    state_export_rows(state, &all.rows);
     all.position.revision = state_revision(state);
     all.position.digest = state_digest(state);
     states_write(&store->rows, &all);
-    vdisk_write(&store->disk,
-                &(struct raft_save){.base_set = true, .reset = true, .base = mark.at});
-    store->disk.term = mark.at.term;
+    vdisk_write(&store->disk, &(struct raft_save){.has_new_base = true,
+                                                  .discards_whole_log = true,
+                                                  .base = mark.log_point});
+    store->disk.term = mark.log_point.term;
     store->disk.vote = store->id.bytes[0];
-    blob_unref(mark.at.membership);
+    blob_unref(mark.log_point.membership);
     state_rows_done(&all.rows);
     state_free(state);
     s->stats.recoveries++;
@@ -78,25 +79,25 @@ static void stop_all(struct sim *s, uint32_t survivors)
     network_heal(s);
 }
 
-static struct raft_point last_point(const struct sim_store *store)
+static struct raft_log_point last_point(const struct sim_store *store)
 {
     raft_index last = states_durable(store);
     const struct raft_entry *e = vdisk_entry(&store->disk, last);
 
-    if (last == store->rows.mark.at.index) {
-        return store->rows.mark.at;
+    if (last == store->rows.mark.log_point.index) {
+        return store->rows.mark.log_point;
     }
-    return e ? (struct raft_point){.index = last, .term = e->term, .chain = e->chain}
+    return e ? (struct raft_log_point){.index = last, .term = e->term, .chain_hash = e->chain_hash}
              : store->disk.base;
 }
 
 static struct sim_store *newest(const struct sim *s)
 {
     struct sim_store *best = NULL;
-    struct raft_point highest = {0};
+    struct raft_log_point highest = {0};
 
     for (const struct sim_host *h = s->hosts; h < s->hosts + s->knobs.hosts; h++) {
-        const struct raft_point p = last_point(h->store);
+        const struct raft_log_point p = last_point(h->store);
         bool is_newer =
             p.term > highest.term || (p.term == highest.term && p.index > highest.index);
 
@@ -121,7 +122,7 @@ static void recover(struct sim *s)
     stop_all(s, minority(s));
     struct sim_store *store = newest(s);
     rd_assert(store != NULL);
-    const struct raft_point last = last_point(store);
+    const struct raft_log_point last = last_point(store);
     m->index = last.index + 1;
     for (raft_id id = s->knobs.hosts / 2 + 1; id <= s->knobs.hosts; id++) {
         membership_apply(m, &(struct raft_change){.kind = RAFT_CHANGE_REMOVE, .id = id}, m->index);
@@ -130,10 +131,10 @@ static void recover(struct sim *s)
                                  .term = term_by_clock(s),
                                  .type = RAFT_ENTRY_MEMBERSHIP,
                                  .data = membership_encode(m)};
-    const struct raft_point at = {e.index, e.term, raft_chain_after(last.chain, &e), e.index,
-                                  e.data};
+    const struct raft_log_point at = {e.index, e.term, raft_next_chain_hash(last.chain_hash, &e),
+                                      e.index, e.data};
     continue_with(s, store, states_replay(store, last.index),
-                  (struct state_position){.at = at, .installed = true});
+                  (struct state_position){.log_point = at, .is_from_snapshot = true});
     mem_free(m);
 }
 
@@ -146,23 +147,25 @@ static void restore(struct sim *s)
     stop_all(s, 0);
     h->store = disk_new(h);
     h->store->disk.cluster = h->store->id;
-    struct raft_member self = {
-        .id = h->id, .role = RAFT_VOTER, .store = h->store->id, .session = o->backup_index};
+    struct raft_member self = {.id = h->id,
+                               .role = RAFT_VOTER,
+                               .store_id = h->store->id,
+                               .added_at_index = o->backup_index};
     (void)snprintf(self.address, sizeof self.address, "10.0.0.%u:7400", h->id);
     membership_insert(m, &self);
-    const struct raft_point at = {.index = o->backup_index,
-                                  .term = term_by_clock(s),
-                                  .membership_index = o->backup_index,
-                                  .membership = membership_encode(m)};
+    const struct raft_log_point at = {.index = o->backup_index,
+                                      .term = term_by_clock(s),
+                                      .membership_index = o->backup_index,
+                                      .membership = membership_encode(m)};
     continue_with(s, h->store, states_replay(&o->backup, at.index),
-                  (struct state_position){.at = at});
+                  (struct state_position){.log_point = at});
     mem_free(m);
 }
 
 static void back_up(struct sim *s, const struct sim_host *h)
 {
     struct outage *o = s->outage;
-    raft_index index = min_u64(state_index(node_state(h->node)), states_durable(h->store));
+    raft_index index = min_u64(state_applied_index(node_state(h->node)), states_durable(h->store));
 
     if (index > 2 && !h->batch && !h->checkpoint) {
         vdisk_done(&o->backup.disk);
@@ -176,7 +179,7 @@ static void back_up(struct sim *s, const struct sim_host *h)
 static bool minority_has_data(const struct sim *s)
 {
     for (uint32_t i = 0; i < s->knobs.hosts / 2; i++) {
-        if (!host_is_up(&s->hosts[i]) || view_of(&s->hosts[i]).saved < 2) {
+        if (!host_is_up(&s->hosts[i]) || view_of(&s->hosts[i]).durable_index < 2) {
             return false;
         }
     }
@@ -339,7 +342,7 @@ void outage_setup(struct sim *s)
     s->config.raft.election_timeout_ms = s->knobs.timeout_ms;
     s->config.raft.heartbeat_ms = s->knobs.timeout_ms / 3;
     s->config.state_bytes_max = 1U << 30;
-    s->config.apply_max = 256;
+    s->config.apply_entries_max = 256;
     s->outage = mem_zalloc(sizeof *s->outage);
     s->outage->subscriber = (struct subscriber){.sim = s, .is_lost = true};
     prng_seed(&s->outage->subscriber.dice, s->seed);

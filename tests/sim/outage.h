@@ -1,5 +1,5 @@
-/* outage.h - a second, short simulation of some seeds: clients hold a lock, an operator moves or evicts them, and
- * the cluster loses its majority and continues with outdated data.
+/* outage.h - a second, short simulation of some seeds: clients hold a lock, an operator moves or
+ * evicts them, and the cluster loses its majority and continues with outdated data.
  *
  * It has the hosts, the disks and the network of the first one. The model does not apply, because
  * committed entries are lost. So the checks judge what clients do, in true time. */
@@ -105,7 +105,7 @@ void tenants_recovered(struct sim *s, const struct state *data);
 
 /* ---- subscriber.c ---- */
 
-void subscriber_act(struct sim *s, struct sim_host *h); /* before calls_run() */
+void subscriber_act(struct sim *s, struct sim_host *h); /* before calls_run_ready_steps() */
 
 /* ---- states.c ---- */
 

@@ -280,11 +280,11 @@ void outcome_answer(struct sim *s, struct sim_host *h, const struct sim_op *op,
         return;
     }
     c->over_at = s->now;
-    if (a->code == 0 && !a->change) {
+    if (a->code == 0 && !a->change_reply) {
         sim_breaks(s, h, 16, "a change is answered without a result");
     }
     if (a->code == 0) {
-        check_done(s, h, c, a->change);
+        check_done(s, h, c, a->change_reply);
     } else {
         check_refused(s, h, c, a);
     }

@@ -23,7 +23,7 @@ struct state_compare owners_mark(const struct sim *s, const struct sim_op *op)
 {
     return (struct state_compare){.type = STATE_COMPARE_TERM,
                                   .relation = STATE_NOT_EQUAL,
-                                  .number = SIM_TERMS_MAX + (uint64_t)(op - s->ops)};
+                                  .operand = SIM_TERMS_MAX + (uint64_t)(op - s->ops)};
 }
 
 /* Most grants also put a key. */
@@ -71,9 +71,9 @@ void owners_keep_reply(struct sim_host *h, raft_id from, const struct peer_lease
  * answer to the first request of this one. */
 static void give_late_reply(struct sim_host *h)
 {
-    if (h->late_reply && h->late_reply->process != h->process) {
-        node_message(h->node, h->late_reply_from,
-                     &(struct peer_msg){.type = PEER_LEASES, .leases = h->late_reply});
+    if (h->late_reply && h->late_reply->requester_process != h->process) {
+        node_on_message(h->node, h->late_reply_from,
+                        &(struct peer_msg){.type = PEER_LEASES, .leases = h->late_reply});
         h->late_reply = NULL;
     }
 }
@@ -112,7 +112,7 @@ static void ask(struct sim *s, struct sim_host *h, enum sim_op_kind kind, uint64
         node_renew_lease(h->node, token, id, op->deadline);
         give_late_reply(h);
     } else if (kind == SIM_OP_TIME) {
-        node_time_leases(h->node, token, all, SIM_LEASE_IDS, op->deadline);
+        node_query_lease_times(h->node, token, all, SIM_LEASE_IDS, op->deadline);
         give_late_reply(h);
     } else if (kind == SIM_OP_GRANT && sim_dice(s, 2)) {
         node_write(h->node, token, encode(s, op), op->deadline);

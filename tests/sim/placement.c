@@ -163,7 +163,7 @@ static set held(const struct scene *c)
 static bool has_to_leave(const struct sim_host *leader)
 {
     return leader->is_drained &&
-           node_in_maintenance(leader->node, &(struct permit){0}) != leader->id;
+           node_maintenance_member(leader->node, &(struct permit){0}) != leader->id;
 }
 
 static bool offers_more(const struct scene *c, const struct sim_host *h)
@@ -179,8 +179,8 @@ static bool offers_more(const struct scene *c, const struct sim_host *h)
            (has_to_leave(c->leader) && !(c->own.started & (~offered | GROUP(KIND_TIMED))));
 }
 
-/* Does nothing work on the leader, and something would on that host? It may take many tries. A stray does
- * not run while a service keeps failing on the leader. */
+/* Does nothing work on the leader, and something would on that host? It may take many tries. A
+ * stray does not run while a service keeps failing on the leader. */
 static bool would_help(const struct scene *c, const struct sim_host *h)
 {
     const struct sim_applications *all = &c->s->applications;
@@ -190,7 +190,8 @@ static bool would_help(const struct scene *c, const struct sim_host *h)
     return !held(c) && !c->own.jobs && !counts_none && c->of[h->id - 1].sound & wanted;
 }
 
-/* Has that host a higher priority, and all that the leader has? Nothing may ever have ended there. */
+/* Has that host a higher priority, and all that the leader has? Nothing may ever have ended
+ * there. */
 static bool is_preferred(const struct scene *c, const struct sim_host *h)
 {
     bool is_clean = !c->own.jobs;
@@ -216,8 +217,8 @@ static raft_id better_voter(const struct scene *c, bool counts_tries)
 
 /* ---- The verdict ---- */
 
-/* The applications that are expected or wait on a voter, and have no copy on the leader. A lone name
- * is down only if it has run. */
+/* The applications that are expected or wait on a voter, and have no copy on the leader. A lone
+ * name is down only if it has run. */
 static set absent(const struct scene *c)
 {
     const bool is_idle = !c->own.started && !c->own.jobs && !c->s->applications.has_list;
@@ -280,7 +281,7 @@ static void check_verdict(struct sim *s, const struct scene *c, const struct sim
     const enum application_state state = node_application_state(h->node);
     const set down = absent(c) | (is_calm ? failing(c) : 0), named = named_as_down(h);
 
-    if (c->leader->view.transfer || (!state && !is_calm)) {
+    if (c->leader->view.transfer_target || (!state && !is_calm)) {
         return;
     }
     if (application_is_down(state) ? is_calm && is_all_well(c)

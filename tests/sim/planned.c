@@ -152,11 +152,11 @@ static void change(struct site *site, struct peer_change want, enum raft_role ro
         return;
     }
     if (takes_out && is_idle(site) && sim_dice(s, 2)) {
-        command_take_out(site,
-                         (struct removal){.step = want.kind == PEER_CHANGE_DEMOTE ? PLANNED_DEMOTE
-                                                                                  : PLANNED_REMOVE,
-                                          .member = want.replaces ? want.replaces : want.id,
-                                          .newcomer = want.replaces ? want.id : 0});
+        command_take_out(site, (struct removal){.operation = want.kind == PEER_CHANGE_DEMOTE
+                                                                 ? PLANNED_DEMOTE
+                                                                 : PLANNED_REMOVE,
+                                                .member = want.replaces ? want.replaces : want.id,
+                                                .newcomer = want.replaces ? want.id : 0});
     } else if (want.id != want.replaces) {
         s->stats.changes++;
         operator_ask(s, site->host, want, 2 * request_patience(s));

@@ -92,7 +92,8 @@ bool command_is_still_up(const struct site *site);
 void command_take_out(struct site *site, struct removal m); /* set its step and its members */
 void command_repeat_removal(struct site *site);
 
-/* ---- planned_requests.c. The node is up. Those with a number return that of their operation ---- */
+/* ---- planned_requests.c. The node is up. Those with a number return that of their operation
+ * ---- */
 
 sim_us request_patience(const struct sim *s);
 bool request_is_taken(const struct site *site); /* the node is up, and does not stop */
@@ -106,6 +107,6 @@ void request_drained(struct site *site, bool is_drained);
 /* What raftctl decodes of `status`, as far as the quorum depends on it. */
 void request_view(const struct site *site, struct cluster_view *out);
 /* Of the permit that the command has read. */
-enum maintenance_permit request_whose(const struct site *site);
+enum permit_ownership request_whose(const struct site *site);
 
 #endif

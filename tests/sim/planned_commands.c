@@ -25,10 +25,10 @@ bool command_is_still_up(const struct site *site)
     return host_is_up(site->host) && site->sim->ops[site->command.op].life == site->host->life;
 }
 
-static enum maintenance_quorum judge_quorum(struct site *site, const struct cluster_view *v)
+static enum quorum_without_member judge_quorum(struct site *site, const struct cluster_view *v)
 {
     struct planned_command *c = &site->command;
-    const enum maintenance_quorum quorum = quorum_without_self(v, c->trial);
+    const enum quorum_without_member quorum = quorum_without_self(v, c->trial);
     const sim_us now = site->sim->now;
 
     if (quorum != MAINTENANCE_UNCONFIRMED) {
@@ -43,8 +43,8 @@ static void find_down(struct site *site)
 {
     struct maintenance_facts *f = &site->command.facts;
 
-    f->is_down = true;
-    f->is_current = f->is_drained = f->lacks_peers = false;
+    f->raftd_is_down = true;
+    f->is_up_to_date = f->is_drained = f->has_few_voters = false;
     site->command.decide(site);
 }
 
@@ -59,13 +59,13 @@ static void take_status(struct site *site)
         return;
     }
     request_view(site, &v);
-    const struct member_view *self = cluster_view_find(&v, v.self);
-    f->is_down = false;
+    const struct member_view *self = cluster_view_find_member(&v, v.self_id);
+    f->raftd_is_down = false;
     f->is_drained = site->host->is_drained;
-    f->lacks_peers = v.is_voter && v.voters < 3;
-    if (f->is_current) {
+    f->has_few_voters = v.is_voter && v.voter_count < 3;
+    if (f->is_up_to_date) {
         f->can_write = !self || self->can_write;
-        f->leads = v.leader == v.self;
+        f->is_leader = v.leader == v.self_id;
         f->permit = request_whose(site);
         f->quorum = judge_quorum(site, &v);
     }
@@ -83,7 +83,7 @@ static void take_permit(struct site *site)
         return;
     }
     const struct state *state = node_state(site->host->node);
-    c->facts.is_current = command_has_succeeded(site);
+    c->facts.is_up_to_date = command_has_succeeded(site);
     c->permit = (struct permit){0};
     (void)permit_find(state, &c->permit);
     c->revision = state_get(state, PERMIT_KEY, sizeof PERMIT_KEY - 1, &kv) ? kv.mod_revision : 0;
@@ -112,8 +112,8 @@ static void take_answer(struct site *site)
 {
     struct planned_command *c = &site->command;
 
-    c->facts.succeeded = command_has_succeeded(site);
-    if (c->facts.succeeded && c->m.last == MAINTENANCE_CONFIRM) {
+    c->facts.last_action_ok = command_has_succeeded(site);
+    if (c->facts.last_action_ok && c->m.last_action == MAINTENANCE_CONFIRM) {
         c->trial = site->sim->ops[c->op].applied_at;
     }
     look(site);
@@ -185,7 +185,7 @@ static void await_program(struct site *site)
         c->next = await_program;
         return;
     }
-    c->facts.succeeded = site->sim->now < c->signal_at && sim_dice(site->sim, 8);
+    c->facts.last_action_ok = site->sim->now < c->signal_at && sim_dice(site->sim, 8);
     look(site);
 }
 
@@ -206,8 +206,8 @@ static void reboot(struct site *site)
     struct maintenance_facts *f = &site->command.facts;
 
     store(site);
-    f->succeeded = f->shuts_down = sim_dice(site->sim, 8);
-    if (f->shuts_down) {
+    f->last_action_ok = f->host_shuts_down = sim_dice(site->sim, 8);
+    if (f->host_shuts_down) {
         work_begin(site, true);
     }
 }
@@ -259,13 +259,13 @@ static void look_at_host(struct site *site)
     struct maintenance_facts *f = &c->facts;
     struct sim *s = site->sim;
 
-    f->is_late = s->now >= c->late_at;
-    f->must_end = s->now >= c->signal_at;
-    f->is_in_queues = true;
-    f->locks = s->now < c->moves_end ? MAINTENANCE_MOVING : MAINTENANCE_CLEAR;
+    f->has_timed_out = s->now >= c->late_at;
+    f->must_abort = s->now >= c->signal_at;
+    f->rejoined_lock_queues = true;
+    f->worst_lock_state = s->now < c->moves_end ? MAINTENANCE_MOVING : MAINTENANCE_CLEAR;
     f->obstacles = 0;
     if (maintenance_needs_slow_checks(c->m, f)) {
-        f->obstacles = obstacle_if(sim_dice(s, 16) == 0, OBSTACLE_CHECK);
+        f->obstacles = obstacle_bit_if(sim_dice(s, 16) == 0, OBSTACLE_CHECK);
     }
 }
 
@@ -274,13 +274,13 @@ static void carry_out(struct site *site)
     struct planned_command *c = &site->command;
 
     look_at_host(site);
-    const struct act *act = &acts[maintenance_next(&c->m, &c->facts)];
+    const struct act *act = &acts[maintenance_next_action(&c->m, &c->facts)];
     if (!act->name) {
-        sim_violation(site->sim, site->host, "maintain wants the act %d", (int)c->m.last);
+        sim_violation(site->sim, site->host, "maintain wants the act %d", (int)c->m.last_action);
     }
     sim_trace(site->sim, site->host, "maintain %s", act->name);
-    c->facts.succeeded = true;
-    c->next = c->m.last < MAINTENANCE_REFUSE ? look : NULL;
+    c->facts.last_action_ok = true;
+    c->next = c->m.last_action < MAINTENANCE_REFUSE ? look : NULL;
     pause_for(site, act->pause);
     if (act->change) {
         act->change(site);
@@ -309,7 +309,7 @@ static struct maintenance load(const struct site *site)
     return (struct maintenance){.is_resumed = true,
                                 .was_drained = m->was_drained,
                                 .survives_boot = m->survives_boot,
-                                .is_untouched = m->is_untouched,
+                                .no_work_yet = m->no_work_yet,
                                 .is_manual = m->is_manual};
 }
 
@@ -335,9 +335,9 @@ static void end_own(struct site *site)
 {
     const struct maintenance_facts *f = &site->command.facts;
 
-    if (f->is_current && f->permit == MAINTENANCE_OWN) {
+    if (f->is_up_to_date && f->permit == MAINTENANCE_OWN) {
         command_await(site, request_return(site), forget_if_returned);
-    } else if (f->is_current) {
+    } else if (f->is_up_to_date) {
         forget(site);
     }
 }
@@ -357,7 +357,7 @@ static void clean_up(struct site *site)
     site->life = site->host->life;
     request_drained(site, site->host->is_drained);
     if (site->record.exists && !site->command.next &&
-        maintenance_after_boot(&m, site->record.is_of_earlier_boot)) {
+        maintenance_resume_at_boot(&m, site->record.is_of_earlier_boot)) {
         begin(site, m, carry_out);
     }
 }

@@ -16,9 +16,9 @@ static void take_outcome(struct site *site)
     const struct sim_op *op = &site->sim->ops[site->command.op];
     const bool is_refused = op->kind == SIM_OP_CHANGE && !site->sim->changes[op->change].may_act;
 
-    site->removal.facts.outcome = command_has_succeeded(site) ? REMOVAL_SUCCEEDED
-                                  : is_refused                ? REMOVAL_REFUSED
-                                                              : REMOVAL_TRY_AGAIN;
+    site->removal.facts.last_outcome = command_has_succeeded(site) ? REMOVAL_SUCCEEDED
+                                       : is_refused                ? REMOVAL_REFUSED
+                                                                   : REMOVAL_TRY_AGAIN;
 }
 
 static void take_answer(struct site *site)
@@ -31,7 +31,7 @@ static void take_status(struct site *site)
 {
     struct planned_removal *r = &site->removal;
 
-    r->facts.outcome = command_is_still_up(site) ? REMOVAL_SUCCEEDED : REMOVAL_TRY_AGAIN;
+    r->facts.last_outcome = command_is_still_up(site) ? REMOVAL_SUCCEEDED : REMOVAL_TRY_AGAIN;
     if (command_is_still_up(site)) {
         request_view(site, &r->view);
     }
@@ -46,8 +46,8 @@ static void look(struct site *site)
 static void look_if_answered(struct site *site)
 {
     take_outcome(site);
-    if (site->removal.facts.outcome || !command_is_still_up(site)) {
-        site->removal.facts.outcome = REMOVAL_TRY_AGAIN;
+    if (site->removal.facts.last_outcome || !command_is_still_up(site)) {
+        site->removal.facts.last_outcome = REMOVAL_TRY_AGAIN;
         decide(site);
     } else {
         look(site);
@@ -75,7 +75,7 @@ static bool drain_lapses(struct site *site)
 
 static void fail_lapsed(struct site *site)
 {
-    site->removal.facts.outcome = REMOVAL_LAPSED;
+    site->removal.facts.last_outcome = REMOVAL_LAPSED;
     site->command.next = decide;
 }
 
@@ -83,9 +83,10 @@ static void list(struct site *site)
 {
     struct planned_removal *r = &site->removal;
 
-    r->facts.outcome = REMOVAL_SUCCEEDED;
-    r->facts.holds_or_awaits_lock = r->facts.holds_units = holder_runs(site);
-    r->facts.moves = r->is_asked && holder_runs(site) ? REMOVAL_ONE_STOPPING : REMOVAL_NONE_AWAITED;
+    r->facts.last_outcome = REMOVAL_SUCCEEDED;
+    r->facts.holds_or_awaits_lock = r->facts.holds_unit_lock = holder_runs(site);
+    r->facts.pending_moves =
+        r->is_asked && holder_runs(site) ? REMOVAL_ONE_STOPPING : REMOVAL_NONE_AWAITED;
     site->command.next = decide;
 }
 
@@ -97,14 +98,14 @@ static void list_if_answered(struct site *site)
         take_answer(site);
         return;
     }
-    if (drain_lapses(site) && r->m.last == REMOVAL_MOVE) {
+    if (drain_lapses(site) && r->m.last_action == REMOVAL_MOVE) {
         fail_lapsed(site);
         return;
     }
-    if (r->m.last == REMOVAL_MOVE) {
+    if (r->m.last_action == REMOVAL_MOVE) {
         r->drain_ends = site->sim->now + sim_timeouts(site->sim, DRAIN_TTL);
     }
-    if (r->m.last == REMOVAL_MOVE && !r->is_asked && holder_runs(site)) {
+    if (r->m.last_action == REMOVAL_MOVE && !r->is_asked && holder_runs(site)) {
         r->is_asked = true;
         r->stops_at = planned_soon(site->sim, sim_dice(site->sim, 4) ? 1 : 12);
     }
@@ -147,14 +148,14 @@ static void order(struct site *site)
 {
     const struct planned_removal *r = &site->removal;
     const struct removal *m = &r->m;
-    const bool is_removal = m->step == PLANNED_REMOVE;
+    const bool is_removal = m->operation == PLANNED_REMOVE;
 
-    if (drain_lapses(site) && removal_needs_drain(m)) {
+    if (drain_lapses(site) && removal_depends_on_drain(m)) {
         fail_lapsed(site);
         return;
     }
-    if (is_removal && holder_runs(site) && cluster_view_find(&r->view, m->member) &&
-        r->view.voters > 1) {
+    if (is_removal && holder_runs(site) && cluster_view_find_member(&r->view, m->member) &&
+        r->view.voter_count > 1) {
         sim_breaks(site->sim, site->host, 37, "removes node %u while its units run", m->member);
     }
     ask_leader(site, (struct peer_change){.kind = m->newcomer  ? PEER_CHANGE_ADD
@@ -206,11 +207,11 @@ static const struct act {
 static void carry_out(struct site *site)
 {
     struct planned_removal *r = &site->removal;
-    const struct act *act = &acts[r->m.last];
+    const struct act *act = &acts[r->m.last_action];
 
     sim_trace(site->sim, site->host, "removal %s", act->name);
-    if (r->m.last < REMOVAL_REFUSE_NEWCOMER && !request_is_taken(site)) {
-        r->facts.outcome = REMOVAL_TRY_AGAIN;
+    if (r->m.last_action < REMOVAL_REFUSE_NEWCOMER && !request_is_taken(site)) {
+        r->facts.last_outcome = REMOVAL_TRY_AGAIN;
         site->command.next = decide;
     } else if (act->run) {
         act->run(site);
@@ -221,13 +222,13 @@ static void carry_out(struct site *site)
 static void check_begin(struct site *site)
 {
     struct planned_removal *r = &site->removal;
-    const struct member_view *old = cluster_view_find(&r->view, r->m.member),
-                             *newcomer = cluster_view_find(&r->view, r->m.newcomer);
+    const struct member_view *old = cluster_view_find_member(&r->view, r->m.member),
+                             *newcomer = cluster_view_find_member(&r->view, r->m.newcomer);
 
-    if (r->m.last == REMOVAL_ADD && old->is_voter && newcomer && newcomer->is_voter &&
-        !r->has_intent && (!old->is_silent || r->view.voters % 2)) {
+    if (r->m.last_action == REMOVAL_ADD && old->is_voter && newcomer && newcomer->is_voter &&
+        !r->has_intent && (!old->is_silent || r->view.voter_count % 2)) {
         sim_breaks(site->sim, site->host, 37, "gives up one of %u voters for a wrong address",
-                   r->view.voters);
+                   r->view.voter_count);
     }
 }
 
@@ -236,23 +237,23 @@ static void decide(struct site *site)
     struct planned_removal *r = &site->removal;
     const bool begins = r->m.phase == REMOVAL_BEGINNING;
 
-    if (begins && r->facts.outcome) {
+    if (begins && r->facts.last_outcome) {
         return;
     }
     r->facts.now = site->sim->now / 1000;
     r->facts.view = &r->view;
-    (void)removal_next(&r->m, &r->facts);
+    (void)removal_next_action(&r->m, &r->facts);
     if (begins) {
         check_begin(site);
     }
-    r->acts = r->m.waits ? 0 : r->acts + 1;
+    r->acts = r->m.pause_before_action ? 0 : r->acts + 1;
     if (r->acts > ACTS_WITHOUT_A_PAUSE) {
         sim_breaks(site->sim, site->host, 37, "does not come to an end");
     }
     const bool stands_still = r->m.is_drained && sim_dice(site->sim, 2);
-    site->command.wakes_at = planned_soon(site->sim, stands_still ? 2 * DRAIN_TTL
-                                                     : r->m.waits ? 0.3
-                                                                  : 0);
+    site->command.wakes_at = planned_soon(site->sim, stands_still               ? 2 * DRAIN_TTL
+                                                     : r->m.pause_before_action ? 0.3
+                                                                                : 0);
     command_await(site, SIM_NEVER, carry_out);
 }
 
@@ -264,14 +265,14 @@ void command_repeat_removal(struct site *site)
     const uint64_t timeout_ms = request_patience(site->sim) / 1000;
 
     sim_trace(site->sim, site->host, "takes node %u out, newcomer %u", r->m.member, r->m.newcomer);
-    r->m = (struct removal){.step = r->m.step,
+    r->m = (struct removal){.operation = r->m.operation,
                             .member = r->m.member,
                             .newcomer = r->m.newcomer,
-                            .is_identified = true,
-                            .was_begun = r->has_intent,
+                            .newcomer_is_one_arg = true,
+                            .is_resumed = r->has_intent,
                             .timeout_ms = timeout_ms,
-                            .stop_ms = 2 * timeout_ms};
-    r->facts = (struct removal_facts){.has_leases = true};
+                            .holder_stop_limit_ms = 2 * timeout_ms};
+    r->facts = (struct removal_facts){.supports_leases = true};
     r->drain_ends = 0;
     r->acts = 0;
     site->command = (struct planned_command){.late_at = SIM_NEVER, .signal_at = SIM_NEVER};

@@ -63,7 +63,7 @@ static uint64_t transact(struct site *site, struct buf *encoded)
     txn.compares[txn.compares_count++] = txn.compares[0];
     txn.compares[0] = owners_mark(s, op);
     host_begin(s, site->host);
-    node_write(site->host->node, token, state_txn_blob(&txn), op->deadline);
+    node_write(site->host->node, token, state_txn_to_blob(&txn), op->deadline);
     host_end(s, site->host);
     buf_done(encoded);
     return token - 1;
@@ -74,13 +74,13 @@ static uint64_t write_key(struct site *site, enum state_op_type type)
     struct permit permit = {.member = site->host->id};
     struct buf value = BUF_INIT, txn = BUF_INIT;
 
-    (void)uuid_text(&site->host->store->id, permit.store);
+    (void)uuid_text(&site->host->store->id, permit.store_id);
     permit_encode(&permit, &value);
     struct admin_request r = {.key = blob_copy(PERMIT_KEY, sizeof PERMIT_KEY - 1),
                               .value = blob_copy(value.data, value.size),
-                              .if_revision_set = true,
+                              .has_if_revision = true,
                               .if_revision = site->command.revision};
-    rd_assert(native_txn(&r, type, node_state(site->host->node), &txn) == 0);
+    rd_assert(native_encode_write_txn(&r, type, node_state(site->host->node), &txn) == 0);
     admin_request_done(&r);
     buf_done(&value);
     return transact(site, &txn);
@@ -105,15 +105,15 @@ uint64_t request_delete_all(struct site *site)
     Etcd__DeleteRangeRequest all = ETCD__DELETE_RANGE_REQUEST__INIT;
     Etcd__RequestOp op = ETCD__REQUEST_OP__INIT, *ops = &op;
     Etcd__TxnRequest request = ETCD__TXN_REQUEST__INIT;
-    const struct compile_setting setting = {
-        .state = node_state(site->host->node), .pool = &pool, .txn = &txn};
+    const struct compile_input setting = {
+        .state = node_state(site->host->node), .pool = &pool, .encoded_txn = &txn};
 
     all.key = all.range_end = (ProtobufCBinaryData){sizeof zero, zero};
     op.request_case = ETCD__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
     op.request_delete_range = &all;
     request.n_success = 1;
     request.success = &ops;
-    rd_assert(compile_txn(&request, &setting, &(struct compiled){0}) == ETCD_OK);
+    rd_assert(compile_txn(&request, &setting, &(struct compiled_txn_info){0}) == ETCD_OK);
     sim_trace(site->sim, site->host, "is asked to delete all keys");
     const uint64_t number = transact(site, &txn);
     pool_done(&pool);
@@ -141,7 +141,7 @@ static struct member_view member_of(const struct node *n, const struct node_heal
                                .is_voter = m->role == RAFT_VOTER,
                                .will_be_promoted = m->auto_promote,
                                .can_write = true,
-                               .added_at = m->session};
+                               .added_index = m->added_at_index};
     struct raft_peer_view peer;
 
     view.match_index = node_member_progress(n, m->id, &peer) ? peer.match : 0;
@@ -158,25 +158,26 @@ void request_view(const struct site *site, struct cluster_view *out)
     const struct node *n = site->host->node;
     const struct raft_membership *m = shown(site);
     const mono_ms now = host_clock(site->sim, site->host);
-    struct node_public public;
+    struct node_status public;
     struct node_health health;
     struct node_links links;
 
-    node_public_get(n, now, &public);
+    node_status_get(n, now, &public);
     node_health_get(n, now, &health);
     node_links_get(n, &health, &links);
-    *out = (struct cluster_view){.self = site->host->id,
-                                 .leader = public.leader,
-                                 .is_voter = public.role == RAFT_VOTER,
-                                 .is_learner = public.role == RAFT_LEARNER,
-                                 .in_maintenance = node_in_maintenance(n, &(struct permit){0}),
-                                 .is_settled = health.by && !links.is_unsettled,
-                                 .voters = membership_voters(m),
-                                 .count = m->members_count};
-    for (uint32_t i = 0; i < out->count; i++) {
+    *out = (struct cluster_view){
+        .self_id = site->host->id,
+        .leader = public.leader,
+        .is_voter = public.role == RAFT_VOTER,
+        .is_learner = public.role == RAFT_LEARNER,
+        .member_in_maintenance = node_maintenance_member(n, &(struct permit){0}),
+        .is_health_settled = health.reported_by && !links.may_tolerate_fewer,
+        .voter_count = membership_voter_count(m),
+        .member_count = m->members_count};
+    for (uint32_t i = 0; i < out->member_count; i++) {
         out->members[i] = member_of(n, &health, &m->members[i]);
-        for (uint32_t to = 0; to < out->count; to++) {
-            out->members[i].cannot_reach |=
+        for (uint32_t to = 0; to < out->member_count; to++) {
+            out->members[i].unreachable_members |=
                 (uint32_t)mesh_lacks_link(&links.mesh, MESH_LASTING, m->members[i].id,
                                           m->members[to].id)
                 << to;
@@ -184,12 +185,12 @@ void request_view(const struct site *site, struct cluster_view *out)
     }
 }
 
-enum maintenance_permit request_whose(const struct site *site)
+enum permit_ownership request_whose(const struct site *site)
 {
     const struct permit *permit = &site->command.permit;
     const struct raft_member *m = membership_find(shown(site), permit->member);
 
-    if (!m || !permit_is_for_member(permit, m->id, UUID_TEXT(&m->store))) {
+    if (!m || !permit_is_for_member(permit, m->id, UUID_TEXT(&m->store_id))) {
         return MAINTENANCE_FREE;
     }
     return m->id == site->host->id ? MAINTENANCE_OWN : MAINTENANCE_TAKEN;

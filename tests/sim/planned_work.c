@@ -72,7 +72,7 @@ static void stop(struct site *site)
     h->retiring = true;
     h->retire_deadline = host_clock(s, h) + request_patience(s) / 1000;
     host_begin(s, h);
-    node_retire(h->node, h->retire_deadline);
+    node_begin_shutdown(h->node, h->retire_deadline);
     host_end(s, h);
 }
 

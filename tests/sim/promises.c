@@ -95,10 +95,10 @@ void promises_hear(struct sim_host *h, const struct sim_event *e)
     if (!known || !uuid_equal(&known->store, &e->from->id)) {
         /* The sender's data directory was replaced since, so this came over an earlier
          * connection. */
-        e->msg->process = e->process;
+        e->msg->sender_process = e->process;
         return;
     }
-    e->msg->process = 0; /* valid for that data directory, even if it is late */
+    e->msg->sender_process = 0; /* valid for that data directory, even if it is late */
     if (e->msg->type != PEER_RAFT || !uuid_equal(&e->msg->raft.cluster, &h->view.cluster)) {
         return;
     }
@@ -106,7 +106,7 @@ void promises_hear(struct sim_host *h, const struct sim_event *e)
         *p = (struct sim_promise){.store = e->from};
     }
     if (says_its_term(&e->msg->raft)) {
-        note(p, e, h->view.last);
+        note(p, e, h->view.last_index);
     }
 }
 
@@ -153,7 +153,7 @@ static void meet(struct sim *s, struct sim_host *h, const struct sim_host *by)
 
     network_meet(s, (dials ? by : h)->id - 1, (dials ? h : by)->id - 1);
     if (host_is_up(h) &&
-        membership_tombstone(raft_membership(node_raft(h->node)), by->id, &by->store->id)) {
+        membership_find_tombstone(raft_membership(node_raft(h->node)), by->id, &by->store->id)) {
         host_crash(s, h, "the older copy is taken away");
     } else if (host_is_up(h)) {
         sim_violation(

@@ -94,8 +94,8 @@ bool recovery_agreed(struct sim *s, bool complain)
 /* A host uses the addresses that it knows, so it does not reach a member that has moved since. */
 static bool dials(struct sim *s, const struct sim_host *from, const struct sim_host *to)
 {
-    struct node_target targets[NODE_TARGETS_MAX];
-    uint32_t n = host_is_up(from) ? node_targets(from->node, targets) : 0;
+    struct node_link_target targets[NODE_TARGETS_MAX];
+    uint32_t n = host_is_up(from) ? node_list_link_targets(from->node, targets) : 0;
 
     for (uint32_t i = 0; i < n; i++) {
         if (targets[i].id == to->id && network_host_at(s, targets[i].address) == to) {
@@ -171,10 +171,10 @@ static bool knows_a_witness(const struct sim *s, const struct sim_host *h, raft_
 
 bool recovery_names_ignored(struct sim *s, const struct sim_host *h, raft_id id)
 {
-    struct node_public p;
+    struct node_status p;
     char advice[160];
 
-    node_public_get(h->node, host_clock(s, h), &p);
+    node_status_get(h->node, host_clock(s, h), &p);
     (void)snprintf(advice, sizeof advice, "%s was removed and is ignored",
                    node_label(h->node, id).text);
     return strstr(p.reason, advice) != NULL;
@@ -210,17 +210,17 @@ static bool removed_know(struct sim *s, bool complain)
 {
     const struct sim_members *now = members_now(s);
     const struct sim_host *first = leader(s);
-    struct node_public p;
+    struct node_status p;
 
     for (uint32_t i = 0; first && i < s->knobs.hosts; i++) {
         const struct sim_host *h = &s->hosts[i];
         const struct raft_membership *m = raft_membership_committed(node_raft(first->node));
 
         if (!host_is_up(h) || members_has(now, h) || !uuid_is_set(&h->view.cluster) ||
-            !membership_tombstone(m, h->id, &h->store->id)) {
+            !membership_find_tombstone(m, h->id, &h->store->id)) {
             continue;
         }
-        node_public_get(h->node, host_clock(s, h), &p);
+        node_status_get(h->node, host_clock(s, h), &p);
         if (p.state == NODE_REMOVED || !reaches_a_member(s, h)) {
             continue;
         }

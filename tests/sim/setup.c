@@ -40,7 +40,7 @@ static void setup_limits(struct sim *s)
     c->raft.inflight_msgs_max = mostly(s, 64, 1, 6, &tiny);
     c->raft.cache_bytes_max = mostly(s, 1024 * 1024, 0, 1000, &ignored);
     c->state_bytes_max = 1U << 30;
-    c->apply_max = mostly(s, 256, 1, 5, &ignored);
+    c->apply_entries_max = mostly(s, 256, 1, 5, &ignored);
     c->batch_bytes_max = mostly(s, 1024 * 1024, 1, 1000, &tiny);
     /* With one entry per round trip and slow links the queue would never empty, which tests
      * nothing. */

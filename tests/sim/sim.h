@@ -178,7 +178,7 @@ struct sim_host {
     uint64_t life;       /* counts starts, from 1 */
     uint64_t process;    /* as in its hello */
     struct node *node;   /* NULL: down */
-    struct calls *calls; /* NULL: down, or there are no contestants */
+    struct call_engine *calls; /* NULL: down, or there are no contestants */
     struct sim_store stores[SIM_STORES_MAX];
     uint32_t stores_count;
     struct sim_store *store;                /* the one in use */
@@ -209,7 +209,7 @@ struct sim_host {
     const struct node_batch *batch; /* in flight */
     bool batch_written;
     mono_ms batch_since;
-    struct stall stall;                       /* as its process counts */
+    struct stall_commit_times stall;          /* as its process counts */
     const struct node_checkpoint *checkpoint; /* of the state, in flight */
     bool stalled;
     bool low; /* its disk has no room for growth; over all lives */
@@ -657,7 +657,7 @@ struct sim_unable {               /* what a leader knows before it decides */
     uint8_t parts[SIM_HOSTS_MAX]; /* of each host in that membership */
 };
 void ability_note(struct sim *s, struct sim_host *h,
-                  struct sim_unable *out); /* before node_end() */
+                  struct sim_unable *out); /* before node_end_turn() */
 void ability_check_turn(struct sim *s, const struct sim_host *h, const struct sim_unable *known);
 
 /* ---- states.c: the rows of the state, written after the log ---- */
@@ -686,7 +686,7 @@ void claims_left_sent(struct sim *s, struct sim_host *h, const struct raft_msg *
 /* `h` has received a message about released claims. `before`: its state before that. */
 void claims_left_heard(struct sim *s, struct sim_host *h, const struct raft_view *before);
 /* A host gives a claim, in a turn. No claim of another host may be valid. Returns its end. */
-sim_us claims_tell(struct sim *s, struct sim_host *h, const struct node_public *p);
+sim_us claims_tell(struct sim *s, struct sim_host *h, const struct node_status *p);
 
 /* ---- execs.c: programs that hold claims ---- */
 

@@ -32,7 +32,7 @@ static void rows_clear(struct sim_rows *rows)
 void states_done(struct sim_rows *rows)
 {
     rows_clear(rows);
-    raft_point_done(&rows->mark.at);
+    raft_point_done(&rows->mark.log_point);
     mem_free(rows->items);
     state_rows_done(&rows->staged);
     blob_unref(rows->history);
@@ -46,7 +46,7 @@ void states_copy(const struct sim_rows *from, struct sim_rows *to)
     to->capacity = from->count;
     to->staged = (struct state_rows){0};
     state_rows_append(&to->staged, &from->staged);
-    (void)blob_ref(to->mark.at.membership);
+    (void)blob_ref(to->mark.log_point.membership);
     (void)blob_ref(to->history);
     (void)blob_ref(to->summary);
     for (uint32_t i = 0; i < to->count; i++) {
@@ -71,7 +71,7 @@ static void write_row(struct sim_rows *rows, const struct state_rows *from, uint
 {
     const struct state_row *row = &from->rows[number];
     const uint8_t *bytes = from->bytes.data;
-    uint32_t at = find(rows, bytes + row->key_at, row->key_size);
+    uint32_t at = find(rows, bytes + row->key_offset, row->key_size);
 
     if (at < rows->count) {
         row_done(&rows->items[at]);
@@ -85,24 +85,24 @@ static void write_row(struct sim_rows *rows, const struct state_rows *from, uint
         rows->items = mem_realloc(rows->items, rows->capacity * sizeof *rows->items);
     }
     rows->items[rows->count++] =
-        (struct sim_row){.key = blob_copy(bytes + row->key_at, row->key_size),
-                         .value = blob_copy(bytes + row->value_at, row->value_size),
-                         .hash = hash64(0, bytes + row->key_at, row->key_size)};
+        (struct sim_row){.key = blob_copy(bytes + row->key_offset, row->key_size),
+                         .value = blob_copy(bytes + row->value_offset, row->value_size),
+                         .hash = hash64(0, bytes + row->key_offset, row->key_size)};
 }
 
 void states_write(struct sim_rows *rows, const struct node_checkpoint *checkpoint)
 {
-    if (checkpoint->is_staged) {
+    if (checkpoint->is_staged_part) {
         if (checkpoint->replaces_all) {
             state_rows_clear(&rows->staged);
         }
         state_rows_append(&rows->staged, &checkpoint->rows);
         return;
     }
-    if (checkpoint->replaces_all || checkpoint->takes_staged) {
+    if (checkpoint->replaces_all || checkpoint->activates_staged_rows) {
         rows_clear(rows);
     }
-    if (checkpoint->takes_staged) {
+    if (checkpoint->activates_staged_rows) {
         for (uint32_t i = 0; i < rows->staged.count; i++) {
             write_row(rows, &rows->staged, i);
         }
@@ -111,13 +111,14 @@ void states_write(struct sim_rows *rows, const struct node_checkpoint *checkpoin
     for (uint32_t i = 0; i < checkpoint->rows.count; i++) {
         write_row(rows, &checkpoint->rows, i);
     }
-    raft_point_done(&rows->mark.at);
+    raft_point_done(&rows->mark.log_point);
     rows->mark = checkpoint->position;
-    if (checkpoint->summary.size > 0) {
+    if (checkpoint->history_summary.size > 0) {
         blob_unref(rows->summary);
-        rows->summary = blob_copy(checkpoint->summary.data, checkpoint->summary.size);
+        rows->summary =
+            blob_copy(checkpoint->history_summary.data, checkpoint->history_summary.size);
     }
-    (void)blob_ref(rows->mark.at.membership);
+    (void)blob_ref(rows->mark.log_point.membership);
 }
 
 void states_turn(struct sim *s, struct sim_host *h)
@@ -130,12 +131,12 @@ void states_turn(struct sim *s, struct sim_host *h)
     }
     h->checkpoint = node_checkpoint_take(h->node);
     sim_trace(s, h, "checkpoints its state as of %llu%s",
-              (unsigned long long)h->checkpoint->position.at.index,
-              h->checkpoint->is_staged            ? ", a part of a snapshot"
-              : h->checkpoint->position.installed ? ", a snapshot"
-                                                  : "");
+              (unsigned long long)h->checkpoint->position.log_point.index,
+              h->checkpoint->is_staged_part              ? ", a part of a snapshot"
+              : h->checkpoint->position.is_from_snapshot ? ", a snapshot"
+                                                         : "");
     sim_us took = sim_range(s, s->knobs.disk_min, 4 * s->knobs.disk_max);
-    if (h->checkpoint->position.installed && sim_chance(s, s->knobs.install_slow)) {
+    if (h->checkpoint->position.is_from_snapshot && sim_chance(s, s->knobs.install_slow)) {
         took = sim_range(s, took, sim_timeouts(s, 5)); /* long enough for an election meanwhile */
     }
     sim_push(s, SIM_EV_CHECKPOINTED, s->now + took, (uint8_t)(h->id - 1))->life = h->life;
@@ -143,7 +144,7 @@ void states_turn(struct sim *s, struct sim_host *h)
 
 void states_note_installed(struct sim *s, struct sim_host *h)
 {
-    if (h->loading && node_checkpointed_to(h->node) >= h->loading) {
+    if (h->loading && node_checkpoint_index(h->node) >= h->loading) {
         s->stats.snapshots++;
         h->told_state = h->loading; /* independent of what the log saves meanwhile */
         h->loading = 0;
@@ -155,24 +156,25 @@ void states_note_installed(struct sim *s, struct sim_host *h)
 
 bool states_crash_is_due(struct sim *s, const struct sim_host *h)
 {
-    const bool is_part = h->checkpoint->is_staged; /* one of many */
+    const bool is_part = h->checkpoint->is_staged_part; /* one of many */
 
-    return (h->checkpoint->position.installed || is_part) && !s->recovering &&
+    return (h->checkpoint->position.is_from_snapshot || is_part) && !s->recovering &&
            sim_chance(s, s->knobs.install_crash / (is_part ? 8 : 1));
 }
 
 void states_checkpointed(struct sim *s, struct sim_host *h)
 {
     bool is_full = h->low && h->stall_until > s->now;
-    bool fits = !sim_chance(s, h->checkpoint->is_staged ? 10000 : 50000) && !is_full;
+    bool fits = !sim_chance(s, h->checkpoint->is_staged_part ? 10000 : 50000) && !is_full;
     bool later =
         states_crash_is_due(s, h); /* the node knows of the checkpoint, and replaces its log */
 
     sim_trace(s, h, "its state %s on disk as of %llu", fits ? "is" : "does not fit",
-              (unsigned long long)h->checkpoint->position.at.index);
+              (unsigned long long)h->checkpoint->position.log_point.index);
     if (fits) {
         states_write(&h->store->rows, h->checkpoint);
-        h->loading = h->checkpoint->position.installed ? h->checkpoint->position.at.index : 0;
+        h->loading =
+            h->checkpoint->position.is_from_snapshot ? h->checkpoint->position.log_point.index : 0;
     }
     h->checkpoint = NULL;
     (fits ? node_checkpointed : node_checkpoint_failed)(h->node);
@@ -205,9 +207,9 @@ void states_restored(struct sim *s, struct sim_host *h)
 {
     const struct state_position *mark = &h->store->rows.mark;
 
-    if (mark->at.index && node_restore_applied(h->node, mark)) {
+    if (mark->log_point.index && node_restore_applied(h->node, mark)) {
         sim_violation(s, h, "restart: its state as of %llu does not fit its log, or its digest",
-                      (unsigned long long)mark->at.index);
+                      (unsigned long long)mark->log_point.index);
     }
 }
 
@@ -215,11 +217,12 @@ raft_index states_durable(const struct sim_store *store)
 {
     const struct vdisk *d = &store->disk;
     const struct state_position *mark = &store->rows.mark;
-    const struct raft_entry *e = vdisk_entry(d, mark->at.index);
-    bool holds = e ? e->term == mark->at.term : d->base.index == mark->at.index;
+    const struct raft_entry *e = vdisk_entry(d, mark->log_point.index);
+    bool holds = e ? e->term == mark->log_point.term : d->base.index == mark->log_point.index;
 
-    return mark->installed && !holds && mark->at.index > d->base.index ? mark->at.index
-                                                                       : vdisk_last(d);
+    return mark->is_from_snapshot && !holds && mark->log_point.index > d->base.index
+               ? mark->log_point.index
+               : vdisk_last(d);
 }
 
 struct state *states_replay(const struct sim_store *store, raft_index last)
@@ -233,11 +236,11 @@ struct state *states_replay(const struct sim_store *store, raft_index last)
         rd_assert(state_load_row(state, row->key->data, row->key->size, row->value->data,
                                  row->value->size) == 0);
     }
-    if (mark->at.index) {
-        rd_assert(state_load_done(state, mark->at.index, mark->at.term, mark->revision,
-                                  mark->digest) == 0);
+    if (mark->log_point.index) {
+        rd_assert(state_finish_load(state, mark->log_point.index, mark->log_point.term,
+                                    mark->revision, mark->digest) == 0);
     }
-    for (raft_index index = mark->at.index + 1; index <= last; index++) {
+    for (raft_index index = mark->log_point.index + 1; index <= last; index++) {
         const struct raft_entry *e = vdisk_entry(&store->disk, index);
 
         if (e->type == RAFT_ENTRY_COMMAND) {
@@ -260,7 +263,7 @@ static void *source_open(void *arg, raft_id to, struct state_position *mark)
     const struct sim_rows *rows = &h->store->rows;
 
     h->history.was_shed |= to == h->id;
-    if (rows->mark.at.index == 0 || sim_chance(h->sim, 50000)) {
+    if (rows->mark.log_point.index == 0 || sim_chance(h->sim, 50000)) {
         return NULL;
     }
     struct copy *c = mem_zalloc(sizeof *c);
@@ -271,8 +274,8 @@ static void *source_open(void *arg, raft_id to, struct state_position *mark)
                                        .value = blob_ref(rows->items[i].value)};
     }
     *mark = rows->mark;
-    mark->installed = false;
-    (void)blob_ref(mark->at.membership);
+    mark->is_from_snapshot = false;
+    (void)blob_ref(mark->log_point.membership);
     return c;
 }
 
@@ -307,7 +310,7 @@ static void source_close(void *arg, void *snapshot)
 
 void states_source(struct sim_host *h)
 {
-    const struct node_source source = {h, source_open, source_read, source_close};
+    const struct snapshot_source source = {h, source_open, source_read, source_close};
 
-    node_set_source(h->node, &source);
+    node_set_snapshot_source(h->node, &source);
 }

@@ -73,7 +73,7 @@ static void check_step_down(struct sim *s, struct sim_host *leader)
         client_probe(s, leader);
     }
     host_begin(s, leader);
-    node_retire(leader->node, host_clock(s, leader) + limit / 1000);
+    node_begin_shutdown(leader->node, host_clock(s, leader) + limit / 1000);
     host_end(s, leader);
     (void)sim_run_until(s, s->now + limit, NULL);
     if (s->commits[s->commits_count - 1].term != term + 1 || s->leader_of[term + 1] == leader->id) {

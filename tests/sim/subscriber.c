@@ -89,11 +89,11 @@ static void feed(struct subscriber *c, uint64_t start)
 {
     static uint8_t bounds[] = "mn";
     struct pool pool = {0};
-    Etcd__WatchRequest *request = etcd_new(&pool, &etcd__watch_request__descriptor);
+    Etcd__WatchRequest *request = etcd_new_protobuf(&pool, &etcd__watch_request__descriptor);
 
     request->request_union_case = start ? ETCD__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST
                                         : ETCD__WATCH_REQUEST__REQUEST_UNION_PROGRESS_REQUEST;
-    request->create_request = etcd_new(&pool, &etcd__watch_create_request__descriptor);
+    request->create_request = etcd_new_protobuf(&pool, &etcd__watch_create_request__descriptor);
     request->create_request->key = (ProtobufCBinaryData){1, bounds};
     request->create_request->range_end = (ProtobufCBinaryData){1, bounds + 1};
     request->create_request->start_revision = (int64_t)start;
@@ -102,18 +102,18 @@ static void feed(struct subscriber *c, uint64_t start)
 
 static void open_stream(struct sim *s, struct subscriber *c, struct sim_host *h)
 {
-    static const struct sink sink = {on_message, on_end, on_cut, on_hold, has_room, NULL};
+    static const struct call_transport sink = {on_message, on_end, on_cut, on_hold, has_room, NULL};
     bool is_anew = c->is_lost || c->recoveries != s->outage->recoveries;
 
     c->host = h;
-    c->call = call_new(h->calls->frontends, &etcd_find("watch")->method, &sink, c);
+    c->call = call_new(h->calls->frontends, &etcd_find_http_method("watch")->handler, &sink, c);
     c->call->is_duplex = true;
     if (is_anew) {
         c->is_lost = false;
         c->recoveries = s->outage->recoveries;
         c->progress = c->count = 0;
     }
-    calls_start(c->call);
+    calls_start_call(c->call);
     for (uint32_t i = 0; i < SUBSCRIBER_WATCHES && c->call; i++) {
         if (is_anew) {
             c->watches[i].got = 0;
@@ -131,7 +131,7 @@ void subscriber_act(struct sim *s, struct sim_host *h)
     if (!c->call && dice < 20 && state_level(node_state(h->node)) >= 2) {
         open_stream(s, c, h);
     } else if (c->call && c->host == h && (c->is_lost || dice < 3)) {
-        calls_abandon(c->call);
+        calls_mark_client_left(c->call);
     } else if (c->call && c->host == h && dice < 50) {
         c->room = (uint32_t)dice % 8;
         if (dice < 15) {

@@ -109,10 +109,10 @@ void swaps_check_turn(struct sim *s, struct sim_host *h, const struct sim_member
     if (!s->knobs.replace_after_ms) {
         sim_breaks(s, h, 39, "swaps node %u, although the setting is off", swap.voter);
     }
-    (void)raft_peer_view(node_raft(h->node), swap.voter, &voter);
-    if (voter.contact && host_clock(s, h) < voter.contact + s->knobs.replace_after_ms) {
+    (void)raft_get_peer_view(node_raft(h->node), swap.voter, &voter);
+    if (voter.last_reply_at && host_clock(s, h) < voter.last_reply_at + s->knobs.replace_after_ms) {
         sim_breaks(s, h, 39, "swaps node %u, which has answered %llu ms ago", swap.voter,
-                   (unsigned long long)(host_clock(s, h) - voter.contact));
+                   (unsigned long long)(host_clock(s, h) - voter.last_reply_at));
     }
     s->stats.swaps++;
     if (!s->recovering && sim_chance(s, 400000)) {

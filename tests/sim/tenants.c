@@ -256,7 +256,7 @@ static bool fits(void *errand, size_t answer_size)
     return has_room(errand);
 }
 
-static const struct sink sink = {on_message, on_end, on_cut, on_hold, has_room, fits};
+static const struct call_transport sink = {on_message, on_end, on_cut, on_hold, has_room, fits};
 
 /* ---- Requests, each in a turn of its own on any host ---- */
 
@@ -274,7 +274,7 @@ static struct sim_host *open_errand(struct errand *e, answer_taker *take)
             e->lease = e->tenant ? e->tenant->lease : 0;
             e->sent_at = s->now;
             host_begin(s, h);
-            calls_begin(h->calls, host_clock(s, h));
+            calls_begin_turn(h->calls, host_clock(s, h));
             return h;
         }
     }
@@ -291,30 +291,31 @@ static void ask(struct errand *e, enum native_op op, answer_taker *take)
     struct admin_request r = {.key = blob_copy("m", 1),
                               .value = blob_copy("v", 1),
                               .lease = e->lease,
-                              .yields = e->tenant && e->tenant->style == TENANT_HOLDS,
-                              .runs = e->tenant && e->tenant->has_begun,
+                              .yields_when_asked = e->tenant && e->tenant->style == TENANT_HOLDS,
+                              .work_is_running = e->tenant && e->tenant->has_begun,
                               .ttl_ms = e->tenant && !e->lease ? e->tenant->ttl_ms : 0};
     if (op == NATIVE_MOVE) {
         r.member_id = (raft_id)sim_dice(e->sim, e->sim->knobs.hosts + 1);
     }
     sim_trace(e->sim, h, "is asked: call %d, lease %llu", (int)op, (ull)e->lease);
-    calls_start(native_call(h->calls->frontends, &native_methods[op], &r,
-                            &(struct native_options){.wait_ms = UINT32_MAX}, &sink, e));
+    calls_start_call(native_call_new(h->calls->frontends, &native_methods[op], &r,
+                                     &(struct native_options){.lock_wait_ms = UINT32_MAX}, &sink,
+                                     e));
     host_end(e->sim, h);
 }
 
 static void ask_as_in_etcd(struct errand *e, const char *path, answer_taker *take)
 {
     static uint8_t name[] = "m";
-    const struct etcd_method *m = etcd_find(path);
+    const struct etcd_method *m = etcd_find_http_method(path);
     struct sim_host *h = open_errand(e, take);
     struct pool pool = {0};
 
     if (!h) {
         return;
     }
-    struct call *call = call_new(h->calls->frontends, &m->method, &sink, e);
-    void *request = etcd_new(&pool, m->request);
+    struct call *call = call_new(h->calls->frontends, &m->handler, &sink, e);
+    void *request = etcd_new_protobuf(&pool, m->request_type);
     if (take == take_campaign) {
         ((Etcd__CampaignRequest *)request)->name = (ProtobufCBinaryData){1, name};
         ((Etcd__CampaignRequest *)request)->lease = (int64_t)e->lease;
@@ -324,7 +325,7 @@ static void ask_as_in_etcd(struct errand *e, const char *path, answer_taker *tak
     sim_trace(e->sim, h, "is asked: %s, lease %llu", path, (ull)e->lease);
     call_add_request(call, request, pool);
     call_half_close(call);
-    calls_start(call);
+    calls_start_call(call);
     host_end(e->sim, h);
 }
 

@@ -1,5 +1,5 @@
-/* What happens to the services of truth.h: some episodes of trouble or planned work. Each one begins
- * and ends with a cluster in which all is well. */
+/* What happens to the services of truth.h: some episodes of trouble or planned work. Each one
+ * begins and ends with a cluster in which all is well. */
 #include "truth.h"
 
 #include <stdio.h>
@@ -221,7 +221,7 @@ static void maintain(struct truth *t, struct service *v)
         return;
     }
     sim_trace(s, h, "is drained for a reboot");
-    calls_set_drained(h->calls, h->is_drained = true);
+    calls_set_member_drained(h->calls, h->is_drained = true);
     await_answers(t, SECONDS(2));
     if (h->view.state == RAFT_LEADER) {
         copies_hand_over(s, h);

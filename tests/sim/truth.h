@@ -118,10 +118,10 @@ void program_start(struct program *p, uint32_t resource);
 /* False: this resource has nothing to report. */
 bool program_report(struct program *p, uint32_t resource, struct supervisor_event *out);
 sim_us program_time_to_stop(const struct program *p, const struct part *part);
-enum ending program_ending(const struct program *p);
+enum release_cause program_ending(const struct program *p);
 void program_note_step(struct program *p);          /* of its supervisor */
 uint32_t program_start_ms(const struct program *p); /* for `hold`; 0: it is not starting */
-void program_fill(const struct program *p, const struct query *q, struct admin_request *r);
+void program_fill(const struct program *p, const struct raftd_query *q, struct admin_request *r);
 
 /* ---- truth_verdict.c: invariant 38 ---- */
 

@@ -56,7 +56,7 @@ bool program_is_active(const struct program *p)
     const struct sim_host *h = p->host;
 
     if (!p->copy) {
-        return host_is_up(h) && sidecar_of(p)->app.is_present &&
+        return host_is_up(h) && sidecar_of(p)->app.is_connected &&
                raft_claim_remaining(node_raft(h->node), host_clock(h->sim, h));
     }
     const struct part *part = &p->copy->parts[PROGRAM];
@@ -80,7 +80,7 @@ bool program_answers(const struct program *p)
 bool program_is_starting(const struct program *p)
 {
     return p->service->way->has_check && program_is_active(p) && !p->plan.has_passed &&
-           now_of(p) < p->started_at + 1000 * check_rules_default.start_ms;
+           now_of(p) < p->started_at + 1000 * check_rules_default.start_period_ms;
 }
 
 bool program_ails_unseen(const struct program *p)
@@ -161,14 +161,14 @@ struct supervisor_settings program_settings(const struct program *p)
 {
     const struct way *way = p->service->way;
 
-    return (struct supervisor_settings){.kind = way->kind,
+    return (struct supervisor_settings){.claim_kind = way->kind,
                                         .ttl_ms = TTL_MS,
                                         .grace_ms = way->stays ? GRACE_MS_OF_UNITS : GRACE_MS,
                                         .wait_ms = UINT64_MAX,
                                         .rejoins_queue = way->stays,
-                                        .prefer_ms = PREFER_MS,
-                                        .check_age_ms = way->is_daemon ? DOUBT_MS : 0,
-                                        .resources[WATCHER].is_watched = way->has_check,
+                                        .preferred_delay_ms = PREFER_MS,
+                                        .max_check_age_ms = way->is_daemon ? DOUBT_MS : 0,
+                                        .resources[WATCHER].is_health_monitored = way->has_check,
                                         .resources_count = RESOURCES,
                                         .socket = "a socket"};
 }
@@ -187,8 +187,8 @@ void program_begin_turn(struct program *p)
         copy_tell(c, &(struct supervisor_event){.type = EVENT_FITNESS,
                                                 .check_error =
                                                     is_checked && !works(p) ? "it fails" : NULL,
-                                                .has_passed = is_checked && works(p),
-                                                .has_failed = is_checked && !works(p)});
+                                                .has_check_passed = is_checked && works(p),
+                                                .has_check_failed = is_checked && !works(p)});
     } else if (!p->service->way->stays && now_of(p) >= p->dies_at && program_is_active(p)) {
         c->parts[PROGRAM].ends_at = now_of(p);
     }
@@ -217,7 +217,7 @@ sim_us program_time_to_stop(const struct program *p, const struct part *part)
                                                      : 0;
 }
 
-enum ending program_ending(const struct program *p)
+enum release_cause program_ending(const struct program *p)
 {
     return p->condition == CONDITION_STOPPED ? ENDING_STOPPED : ENDING_DIED;
 }
@@ -227,23 +227,23 @@ static bool judge_check(struct program *p, struct supervisor_event *out)
 {
     const bool had_passed = p->plan.has_passed;
     const bool has_failed = check_plan_record_result(&p->plan, p->check_passes) == CHECK_FAILED &&
-                            p->plan.failures == p->plan.rules.failures;
+                            p->plan.failures == p->plan.rules.failure_threshold;
 
     if (p->check_passes) {
         *out = (struct supervisor_event){.type = EVENT_UP};
         return !had_passed;
     }
     out->type = has_failed && !p->service->way->is_daemon ? EVENT_FAILED : EVENT_CHECK_FAILED;
-    out->trouble = (struct trouble){.code = -RD_ENOT_READY,
-                                    .is_routine = true,
-                                    .text = "the check fails",
-                                    .ending = ENDING_CHECK_FAILED};
-    out->began = p->plan.last_at;
-    out->has_failed = has_failed;
+    out->error = (struct error_details){.code = -RD_ENOT_READY,
+                                        .hides_error_code = true,
+                                        .text = "the check fails",
+                                        .release_cause = ENDING_CHECK_FAILED};
+    out->check_started_at = p->plan.last_check_at;
+    out->has_check_failed = has_failed;
     if (has_failed) {
         p->failing_ms = check_plan_failing_ms(&p->plan, copy_clock(p->copy));
         p->plan.has_passed = false;
-        p->plan.rules.start_ms = 0;
+        p->plan.rules.start_period_ms = 0;
     }
     return has_failed || !had_passed;
 }
@@ -254,7 +254,7 @@ static bool run_check(struct program *p, struct supervisor_event *out)
     const mono_ms clock = copy_clock(p->copy);
 
     if (p->check_ends_at == SIM_NEVER && clock >= check_plan_next_at(&p->plan)) {
-        const uint64_t limit_ms = check_plan_run(&p->plan, clock) - clock;
+        const uint64_t limit_ms = check_plan_begin_check(&p->plan, clock) - clock;
 
         p->check_passes = works(p);
         p->check_ends_at = now_of(p) + (p->condition == CONDITION_HANGS ? 1000 * limit_ms : 0);
@@ -274,7 +274,7 @@ bool program_report(struct program *p, uint32_t resource, struct supervisor_even
     if (now_of(p) >= part->up_at) {
         part->up_at = SIM_NEVER;
         out->type = EVENT_UP;
-        out->trouble.text = NULL;
+        out->error.text = NULL;
         out->is_starting = resource == WATCHER && way->has_check;
         return true;
     }
@@ -283,8 +283,8 @@ bool program_report(struct program *p, uint32_t resource, struct supervisor_even
     }
     if (way->stays && now_of(p) >= p->dies_at) {
         out->type = EVENT_FAILED;
-        out->trouble = (struct trouble){
-            .code = -RD_ENOT_READY, .text = "the unit has failed", .ending = ENDING_DIED};
+        out->error = (struct error_details){
+            .code = -RD_ENOT_READY, .text = "the unit has failed", .release_cause = ENDING_DIED};
         return true;
     }
     return way->has_check && run_check(p, out);
@@ -295,30 +295,34 @@ void program_note_step(struct program *p)
 {
     const struct tenure *t = &p->copy->supervisor.tenure;
 
-    note_failure(p, t->started && ((t->deadline.lost && !t->is_asked) || t->failure ||
-                                   t->ending == ENDING_DIED || t->ending == ENDING_CHECK_FAILED));
+    note_failure(p, t->started_count && ((t->deadline.is_claim_lost && !t->is_asked_to_step_down) ||
+                                         t->check_failure || t->release_cause == ENDING_DIED ||
+                                         t->release_cause == ENDING_CHECK_FAILED));
 }
 
 uint32_t program_start_ms(const struct program *p)
 {
-    const bool is_starting = p->service->way->has_check && !p->copy->supervisor.tenure.runs;
+    const bool is_starting =
+        p->service->way->has_check && !p->copy->supervisor.tenure.has_become_ready;
 
-    return is_starting ? (uint32_t)check_rules_default.start_ms : 0;
+    return is_starting ? (uint32_t)check_rules_default.start_period_ms : 0;
 }
 
 /* Returns the facts that raftctl reports. */
-static struct blob *facts_of(const struct program *p, const struct query *q)
+static struct blob *facts_of(const struct program *p, const struct raftd_query *q)
 {
     const struct check_rules *rules = &check_rules_default;
     const bool has_check = p->service->way->has_check;
-    struct instance_facts facts = {.has_check = has_check,
-                                   .start_ms = has_check ? (uint32_t)rules->start_ms : 0};
+    struct instance_facts facts = {.has_health_check = has_check,
+                                   .start_allowance_ms =
+                                       has_check ? (uint32_t)rules->start_period_ms : 0};
     struct buf bytes = BUF_INIT;
 
-    if (q->has_failed_check || q->is_failing || q->ending == ENDING_CHECK_FAILED) {
-        facts.has_ended = !q->is_failing;
-        facts.cause = (struct cause){.code = CAUSE_CHECK_EXIT, .value = 1};
-        facts.failing_ms = p->failing_ms;
+    if (q->has_failed_check || q->is_failing_last_resort ||
+        q->release_cause == ENDING_CHECK_FAILED) {
+        facts.has_ended = !q->is_failing_last_resort;
+        facts.cause = (struct cause){.code = CAUSE_CHECK_EXIT, .status_or_timeout = 1};
+        facts.check_failed_for_ms = p->failing_ms;
     }
     instance_encode(&facts, &bytes);
     struct blob *blob = blob_copy(bytes.data, bytes.size);
@@ -327,7 +331,7 @@ static struct blob *facts_of(const struct program *p, const struct query *q)
 }
 
 /* Adds what only the views need to a request about a lock, as supervisor/uplink.c does. */
-void program_fill(const struct program *p, const struct query *q, struct admin_request *r)
+void program_fill(const struct program *p, const struct raftd_query *q, struct admin_request *r)
 {
     static const enum lock_end reasons[ENDING_ATTACH_TIMEOUT + 1] = {
         [ENDING_RELEASED] = LOCK_END_RELEASED,
@@ -335,14 +339,17 @@ void program_fill(const struct program *p, const struct query *q, struct admin_r
         [ENDING_CHECK_FAILED] = LOCK_END_CHECK_FAILED,
         [ENDING_STOPPED] = LOCK_END_STOPPED};
 
-    r->facts = facts_of(p, q);
-    r->reason = q->type == QUERY_REMOVE_LEASE ? reasons[q->ending] : 0;
-    r->record_flags |= (q->stops ? CANDIDATE_STOPPING : 0U) | (q->is_tried ? CANDIDATE_TRIED : 0U) |
-                       (q->is_failing ? CANDIDATE_FAILING : 0U) |
-                       (q->has_failed ? CANDIDATE_FAILED : 0U) |
-                       (q->has_failed_check ? CANDIDATE_CHECK_FAILED : 0U);
+    r->instance_facts = facts_of(p, q);
+    r->lock_end_reason = q->type == QUERY_REMOVE_LEASE ? reasons[q->release_cause] : 0;
+    r->status_record_flags |= (q->is_stopping ? CANDIDATE_STOPPING : 0U) |
+                              (q->has_failed_as_holder ? CANDIDATE_TRIED : 0U) |
+                              (q->is_failing_last_resort ? CANDIDATE_FAILING : 0U) |
+                              (q->has_failed ? CANDIDATE_FAILED : 0U) |
+                              (q->has_failed_check ? CANDIDATE_CHECK_FAILED : 0U);
     if (q->type != QUERY_ENTER_LOCK) {
         blob_unref(r->value);
-        r->value = q->why && q->why[0] ? blob_copy(q->why, strlen(q->why)) : NULL;
+        r->value = q->why_not_ready && q->why_not_ready[0]
+                       ? blob_copy(q->why_not_ready, strlen(q->why_not_ready))
+                       : NULL;
     }
 }

@@ -170,7 +170,7 @@ static void trace_list(struct sim *s, const struct sim_host *h, struct witness *
 
     PROBLEM_EACH (p, &w->seen.problems) {
         buf_printf(&text, " %s %s %s;", problem_severity_word(p->severity),
-                   problem_table[p->code].word, p->subject);
+                   problem_table[p->code].code_name, p->subject);
     }
     if (w->traced != hash64(0, text.data, text.size)) {
         w->traced = hash64(0, text.data, text.size);
@@ -194,7 +194,7 @@ static void look(struct truth *t, struct sim_host *h, struct witness *w)
     w->looks_at = s->now + LOOK_US;
     const struct scan_input in = {.now = host_clock(s, h),
                                   .wall_ms = SIM_EPOCH_MS + s->now / 1000,
-                                  .listed = &t->listed_locks,
+                                  .configured_locks = &t->listed_locks,
                                   .locks = &t->locks,
                                   .disk = PEER_DISK_OK,
                                   .free_bytes = HEALTH_UNKNOWN,
@@ -232,7 +232,7 @@ static bool has_critical_for(const struct witness *w, const struct sim_host *h,
     bool is_consequence = false;
 
     PROBLEM_EACH (p, &w->seen.problems) {
-        is_consequence |= p->is_consequence && names(p, v);
+        is_consequence |= p->is_from_quorum_loss && names(p, v);
     }
     PROBLEM_EACH (p, &w->seen.problems) {
         const bool stands_for_it = is_about_leader(p, h) && (is_consequence || !is_aftermath(w, p));
@@ -276,7 +276,7 @@ static sim_us cause_of(const struct truth *t, const struct sim_host *h, const st
     sim_us unled_at = w->unled_at;
     PROBLEM_EACH (other, &w->seen.problems) {
         for (const struct service *v = t->services; v < t->services + TRUTH_SERVICES; v++) {
-            if (is_aftermath(w, p) && other->is_consequence && names(other, v)) {
+            if (is_aftermath(w, p) && other->is_from_quorum_loss && names(other, v)) {
                 unled_at = mono_later(unled_at, v->unwell_at);
             }
         }

@@ -58,7 +58,7 @@ static uint64_t next_wanted(const struct sim *s, struct sim_watcher *w)
 static void check_history(struct sim *s, const struct sim_host *h)
 {
     const struct sim_history *own = &h->history;
-    uint64_t oldest = state_history(node_state(h->node)).oldest;
+    uint64_t oldest = state_get_history_stats(node_state(h->node)).oldest_revision;
     uint64_t base = max_u64(own->base, s->level_revision);
     uint64_t end = bytes_before(s, own->revision + 1);
 
@@ -80,17 +80,17 @@ static void check_past_read(struct sim *s, const struct sim_host *h, uint64_t re
                                    .key = (const uint8_t *)model_keys[key],
                                    .key_size = (uint16_t)strlen(model_keys[key]),
                                    .query.revision = revision};
-    struct blob *txn = state_txn_of(NULL, &range);
+    struct blob *txn = state_txn_encode_single(NULL, &range);
     struct state_answer *answer = mem_zalloc(sizeof *answer);
     struct state_result result;
-    int code = revision < state_history(state).oldest ? -RD_ECOMPACTED
-               : revision > state_revision(state)     ? -RD_EFUTURE
-                                                      : 0;
+    int code = revision < state_get_history_stats(state).oldest_revision ? -RD_ECOMPACTED
+               : revision > state_revision(state)                        ? -RD_EFUTURE
+                                                                         : 0;
 
-    state_read(state, txn->data, txn->size, &result, answer);
+    state_run_read_txn(state, txn->data, txn->size, &result, answer);
     const struct sim_version *want =
         after && code == 0 ? model_at(s, key, s->edits[after - 1].index) : NULL;
-    struct state_kv kv = answer->keys_count ? answer_key(answer, 0) : (struct state_kv){0};
+    struct state_kv kv = answer->keys_count ? answer_key_at(answer, 0) : (struct state_kv){0};
     if (result.code != code || answer->keys_count > 1 ||
         !model_matches(want, answer->keys_count ? &kv : NULL)) {
         sim_breaks(s, h, 23, "a read of %s at revision %llu differs from the model",
@@ -114,7 +114,7 @@ void watchers_host_stops(struct sim *s, struct sim_host *h)
     node_save_history(h->node, SIZE_MAX, &bytes);
     blob_unref(rows->history);
     rows->history = bytes.size ? blob_copy(bytes.data, bytes.size) : NULL;
-    rows->oldest = state_history(state).oldest;
+    rows->oldest = state_get_history_stats(state).oldest_revision;
     rows->newest = state_revision(state);
     /* A snapshot may have been installed since the last check. */
     rows->rebuilt = h->told_state == h->history.snapshot ? h->history.rebuilt : rows->newest;
@@ -131,9 +131,9 @@ void watchers_host_up(struct sim *s, struct sim_host *h, uint64_t history_bytes)
     h->history = (struct sim_history){history_bytes, .base = revision, .rebuilt = revision,
                                       .summarized = s->revision};
     if (rows->summary) {
-        node_restore_summary(h->node, rows->summary->data, rows->summary->size);
-        if (rows->mark.installed) { /* it may have the sender's history */
-            h->history.base = min_u64(revision, state_history(state).oldest);
+        node_restore_history_summary(h->node, rows->summary->data, rows->summary->size);
+        if (rows->mark.is_from_snapshot) { /* it may have the sender's history */
+            h->history.base = min_u64(revision, state_get_history_stats(state).oldest_revision);
         }
     }
     if (!rows->history) {
@@ -141,7 +141,7 @@ void watchers_host_up(struct sim *s, struct sim_host *h, uint64_t history_bytes)
     }
     size_t size = is_cut ? dice / 4 % rows->history->size : rows->history->size;
     const char *why = node_restore_history(h->node, rows->history->data, size);
-    uint64_t oldest = state_history(state).oldest;
+    uint64_t oldest = state_get_history_stats(state).oldest_revision;
 
     if (!s->outage && (why ? fits && !is_cut : !fits || (!is_cut && oldest != rows->oldest))) {
         sim_breaks(s, h, 23, "starts at revision %llu, and has saved %llu to %llu: %s",
@@ -163,7 +163,7 @@ static void take_ready(struct sim *s, const struct sim_host *h)
 
     while (watch_take_ready(state_watches(node_state(h->node)), &token)) {
         if (calls_owns_token(token)) {
-            calls_wake(h->calls, token);
+            calls_wake_for_watch(h->calls, token);
         } else {
             s->watchers[token].is_taken = true;
         }
@@ -193,8 +193,10 @@ static void check_event(struct sim *s, struct sim_watcher *w, const struct watch
     }
     const struct sim_edit *e = &s->edits[w->at++];
     const struct state_kv *previous = got->previous.version ? &got->previous : NULL;
-    bool is_unknown = !previous && (revision <= w->host->history.rebuilt ||
-                                    revision < state_history(node_state(w->host->node)).oldest);
+    bool is_unknown =
+        !previous &&
+        (revision <= w->host->history.rebuilt ||
+         revision < state_get_history_stats(node_state(w->host->node)).oldest_revision);
 
     if (model_key_number(got->kv.key, got->kv.key_size) != e->key ||
         !model_matches(model_at(s, e->key, e->index), got->deleted ? NULL : &got->kv) ||
@@ -246,11 +248,11 @@ static bool was_quiet(const struct sim *s, const struct sim_watcher *w, uint64_t
  * client then tries another host, or gives up the lost revisions. */
 static void cancelled(struct sim *s, struct sim_watcher *w)
 {
-    uint64_t oldest = state_history(node_state(w->host->node)).oldest;
+    uint64_t oldest = state_get_history_stats(node_state(w->host->node)).oldest_revision;
     uint64_t needed = w->was_idle ? next_wanted(s, w) : w->resume;
 
     if ((needed >= oldest && !w->lost_place) || could_pass(s, w, needed, oldest) ||
-        was_quiet(s, w, watch_revision(w->watch) + 1, oldest)) {
+        was_quiet(s, w, watch_progress_revision(w->watch) + 1, oldest)) {
         sim_breaks(s, w->host, 22,
                    "the watch of \"%s\" is cancelled, and needs no revision before %llu", w->prefix,
                    (ull)oldest);
@@ -260,11 +262,11 @@ static void cancelled(struct sim *s, struct sim_watcher *w)
     leave(w);
 }
 
-/* A client that resumes after watch_revision() misses nothing, and repeats at most a part of the
- * revision that it is reading. */
+/* A client that resumes after watch_progress_revision() misses nothing, and repeats at most a part
+ * of the revision that it is reading. */
 static void note_progress(struct sim *s, struct sim_watcher *w)
 {
-    uint64_t resume = watch_revision(w->watch) + 1;
+    uint64_t resume = watch_progress_revision(w->watch) + 1;
 
     if (resume < w->resume || resume > next_wanted(s, w) ||
         (w->was_idle && !w->is_taken && resume <= w->host->history.revision)) {
@@ -280,9 +282,9 @@ static void read_some(struct sim *s, struct sim_watcher *w, uint64_t budget)
     struct watch_event event;
 
     while (w->is_taken) {
-        bool has_gap =
-            watch_revision(w->watch) + 1 < state_history(node_state(w->host->node)).oldest;
-        enum watch_found found = watch_read(w->watch, &budget, &event);
+        bool has_gap = watch_progress_revision(w->watch) + 1 <
+                       state_get_history_stats(node_state(w->host->node)).oldest_revision;
+        enum watch_read_result found = watch_read(w->watch, &budget, &event);
 
         if (found == WATCH_CANCELLED) {
             cancelled(s, w);
@@ -320,12 +322,12 @@ static void open_on(struct sim *s, struct sim_watcher *w, struct sim_host *h)
     uint16_t size = (uint16_t)strlen(w->prefix);
     uint8_t end[STATE_KEY_MAX];
     const struct watch_options wish = {.span = size == 2
-                                                   ? (struct span){.key = key, .key_size = size}
+                                                   ? (struct key_span){.key = key, .key_size = size}
                                                    : span_of_prefix(key, size, end),
-                                       .start = w->resume,
+                                       .start_revision = w->resume,
                                        .no_puts = w->no_puts,
                                        .no_deletes = w->no_deletes,
-                                       .token = (uint64_t)(w - s->watchers)};
+                                       .owner_token = (uint64_t)(w - s->watchers)};
 
     w->host = h;
     w->watch = watch_open(state_watches(node_state(h->node)), &wish);
@@ -354,7 +356,7 @@ void watcher_act(struct sim *s, uint64_t number)
 
     sim_push(s, SIM_EV_WATCHER, s->now + 1 + sim_dice(s, sim_timeouts(s, 2)), 0)->number = number;
     if (!host_is_up(h) || h->paused_until > s->now || state_level(node_state(h->node)) < 2 ||
-        !node_has_keys(h->node)) {
+        !node_keys_are_loaded(h->node)) {
         return;
     }
     if (!w->host) {
@@ -392,7 +394,7 @@ void watchers_turn(struct sim *s, struct sim_host *h)
     }
     if (jumped) { /* it may have come with the sender's history */
         own->rebuilt = s->commits[h->told_state - 1].revision;
-        own->base = min_u64(own->rebuilt, state_history(state).oldest);
+        own->base = min_u64(own->rebuilt, state_get_history_stats(state).oldest_revision);
         own->summarized = s->revision;
         s->stats.histories += own->base < own->rebuilt;
     }
@@ -406,7 +408,8 @@ void watchers_turn(struct sim *s, struct sim_host *h)
     for (struct sim_watcher *w = s->watchers; w < s->watchers + SIM_WATCHERS; w++) {
         if (w->host == h) {
             w->was_idle = w->was_idle && !jumped;
-            w->lost_place |= jumped && is_within(s, w) && w->resume <= state_history(state).oldest;
+            w->lost_place |= jumped && is_within(s, w) &&
+                             w->resume <= state_get_history_stats(state).oldest_revision;
             if (!w->is_slow) {
                 read_some(s, w, UINT64_MAX);
             }
@@ -427,7 +430,7 @@ void watchers_host_down(struct sim *s, const struct sim_host *h)
 void watchers_finish(struct sim *s)
 {
     for (struct sim_watcher *w = s->watchers; w < s->watchers + SIM_WATCHERS; w++) {
-        if (w->host && node_has_keys(w->host->node)) {
+        if (w->host && node_keys_are_loaded(w->host->node)) {
             read_some(s, w, UINT64_MAX);
         }
     }

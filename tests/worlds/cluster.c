@@ -41,31 +41,31 @@ static const char *const names[APPS_MAX] = {"a", "b", "c"};
 /* clang-format off */
 void raft_view_get(const struct raft *r, struct raft_view *out) { *out = r->view; }
 const struct raft_membership *raft_membership(const struct raft *r) { return &members; }
-enum raft_ability raft_ability_to_store(const struct raft *r, raft_id id, mono_ms now) { return RAFT_HEALTHY; }
+enum raft_write_ability raft_ability_to_store(const struct raft *r, raft_id id, mono_ms now) { return RAFT_HEALTHY; }
 mono_ms raft_lag_limit(uint32_t timeout_ms) { return 1000; }
-mono_ms raft_quorum_age(const struct raft *r, mono_ms now) { return 0; }
+mono_ms raft_quorum_contact_age(const struct raft *r, mono_ms now) { return 0; }
 uint32_t raft_claim_remaining(const struct raft *r, mono_ms now) { return r->view.state == RAFT_LEADER; }
-void raft_set_host(struct raft *r, raft_id id, struct successor_host host) { r->offers[id - 1] = host; }
-void raft_set_application(struct raft *r, bool had_one, uint32_t grace_ms) { r->had_application = had_one; }
-bool raft_peer_view(const struct raft *r, raft_id id, struct raft_peer_view *out) { out->contact = c->now; return true; }
+void raft_set_member_host_facts(struct raft *r, raft_id id, struct successor_host host) { r->offers[id - 1] = host; }
+void raft_set_application_facts(struct raft *r, bool had_one, uint32_t grace_ms) { r->had_application = had_one; }
+bool raft_get_peer_view(const struct raft *r, raft_id id, struct raft_peer_view *out) { out->last_reply_at = c->now; return true; }
 bool node_is_unwritable(const struct node *n, mono_ms now) { return false; }
-bool node_is_unsteady(const struct node *n, raft_id id) { return false; }
+bool node_voter_is_flapping(const struct node *n, raft_id id) { return false; }
 void node_set_finding(struct node *n, enum problem_code code, const char *detail) {}
 bool node_has_finding(const struct node *n, raft_id member, enum problem_code code) { return false; }
-raft_id refusals_survivor(const struct node *n, mono_ms now) { return 0; }
-raft_id node_in_maintenance(const struct node *n, struct permit *out) { return 0; }
-struct link_gain link_reports_gain(const struct node *n, raft_id voter) { return (struct link_gain){0}; }
+raft_id refusals_second_cluster_node(const struct node *n, mono_ms now) { return 0; }
+raft_id node_maintenance_member(const struct node *n, struct permit *out) { return 0; }
+struct handover_link_gain link_reports_handover_gain(const struct node *n, raft_id voter) { return (struct handover_link_gain){0}; }
 const struct peer_progress *report_from_leader(const struct node *n, mono_ms now) { return NULL; }
-uint32_t leader_history_hash(const char *name) { return 0; }
+uint32_t leader_history_name_hash(const char *name) { return 0; }
 bool handover_may_begin(const struct node *n) { return n->raft->view.state == RAFT_LEADER && !c->is_moving; }
 const struct raft_member *membership_find(const struct raft_membership *m, raft_id id) { return &m->members[id - 1]; }
 /* clang-format on */
 /* NOLINTEND(misc-unused-parameters) */
 #pragma GCC diagnostic pop
 
-struct node_peer *known_find(const struct node *n, raft_id id)
+struct node_peer *known_find_peer(const struct node *n, raft_id id)
 {
-    static struct node_peer up = {.up = true};
+    static struct node_peer up = {.is_link_up = true};
 
     return id == n->config.raft.id ? NULL : &up;
 }
@@ -81,9 +81,9 @@ static void hand_over(struct node *n, raft_id to, enum handover_reason reason)
 
     n->handover.current =
         (struct node_handover){.phase = NODE_HANDOVER_UNDER_WAY, .reason = reason};
-    n->raft->view.phase = TRANSFER_STOP;
-    n->raft->view.ends_programs = c->is_moving = true;
-    n->raft->view.transfer = to;
+    n->raft->view.transfer_phase = TRANSFER_STOP;
+    n->raft->view.transfer_stops_programs = c->is_moving = true;
+    n->raft->view.transfer_target = to;
     offer = (struct raft_msg){.from = c->leader + 1,
                               .to = to,
                               .term = n->raft->view.term,
@@ -105,13 +105,14 @@ static void hand_over(struct node *n, raft_id to, enum handover_reason reason)
         stops ? ", and stops a sound copy" : "");
 }
 
-int handover_try(struct node *n, enum handover_reason reason, const struct raft_transfer *request)
+int handover_begin_automatic(struct node *n, enum handover_reason reason,
+                             const struct raft_transfer_request *request)
 {
-    struct successor voters[HOSTS_MAX];
+    struct successor_candidate voters[HOSTS_MAX];
     uint32_t count = 0;
 
-    for (const raft_id *id = request->among; *id; id++) {
-        voters[count++] = (struct successor){.id = *id, .host = n->raft->offers[*id - 1]};
+    for (const raft_id *id = request->allowed_targets; *id; id++) {
+        voters[count++] = (struct successor_candidate){.id = *id, .host = n->raft->offers[*id - 1]};
     }
     hand_over(n, successor_choose(voters, count, n->raft->had_application)->id, reason);
     return 0;
@@ -125,7 +126,7 @@ static struct node *turn_of(uint32_t h)
     const mono_ms gap = c->now - n->now;
 
     n->now = c->now;
-    *(n->raft->view.state == RAFT_LEADER ? &n->led_at : &n->led_since) = c->now;
+    *(n->raft->view.state == RAFT_LEADER ? &n->last_led_at : &n->led_since) = c->now;
     applications_begin_turn(n, gap);
     return n;
 }
@@ -134,9 +135,9 @@ static void tell_leader(uint32_t from)
 {
     const struct node *n = turn_of(from);
     struct blob *row = applications_instance_list(n);
-    const struct peer_host host = applications_of_host(n);
+    const struct peer_host host = applications_host_report(n);
 
-    hosts_store(turn_of(c->leader), from + 1, host, row);
+    hosts_store_report(turn_of(c->leader), from + 1, host, row);
     blob_unref(row);
     told_at[from] = c->now;
 }
@@ -146,7 +147,7 @@ static void lead(void)
     struct node *n = turn_of(c->leader);
 
     applications_turn(n);
-    hosts_turn(n);
+    hosts_update_table(n);
     auto_handover_turn(n);
 }
 
@@ -156,7 +157,7 @@ static void elect(uint32_t leader)
 {
     const raft_term term = cores[leader].view.term + 1;
 
-    offer.moves = nodes[c->leader].handover.current.moves;
+    offer.moves = nodes[c->leader].handover.current.consecutive_moves;
     nodes[c->leader].handover.current.phase = NODE_HANDOVER_NONE;
     c->leader = leader;
     HOST_EACH (h) {
@@ -165,7 +166,7 @@ static void elect(uint32_t leader)
         }
     }
     if (c->is_moving) {
-        auto_handover_record_offer(&nodes[leader], &offer);
+        auto_handover_on_timeout_now(&nodes[leader], &offer);
     }
     auto_handover_turn(turn_of(leader));
     c->is_moving = false;
@@ -174,7 +175,7 @@ static void elect(uint32_t leader)
         cores[h].view = (struct raft_view){.state = h == leader ? RAFT_LEADER : RAFT_FOLLOWER,
                                            .term = term,
                                            .leader = leader + 1,
-                                           .leader_committed = true};
+                                           .leader_has_committed = true};
         applications_turn(&nodes[h]);
         APP_EACH (a) { /* a sidecar stays */
             copies[h][a].ends_at = copies[h][a].works ? NEVER : copies[h][a].ends_at;
@@ -247,7 +248,7 @@ static void start_work(void)
     APP_EACH (a) {
         struct copy *k = &copies[c->leader][a];
 
-        if (k->app.is_present && !k->works) {
+        if (k->app.is_connected && !k->works) {
             k->works = true;
             k->ends_at = mono_earlier(k->ends_at, end_of_work(k));
             k->passes_at = k->condition == 'w' ? c->now + SLOW_START_MS : NEVER;
@@ -289,7 +290,7 @@ void cluster_step(mono_ms at_most_until)
     }
     HOST_EACH (h) {
         if (h != c->leader &&
-            (applications_take_changes(&nodes[h]) || c->now >= told_at[h] + TELL_MS)) {
+            (applications_poll_changed(&nodes[h]) || c->now >= told_at[h] + TELL_MS)) {
             tell_leader(h);
         }
     }
@@ -301,7 +302,7 @@ void cluster_step(mono_ms at_most_until)
 
 bool cluster_is_down(void)
 {
-    return application_is_down(node_applications(&nodes[c->leader])->state);
+    return application_is_down(node_applications(&nodes[c->leader])->overall_state);
 }
 
 bool cluster_plans_a_move(void)
@@ -327,7 +328,7 @@ static struct application application_of(uint32_t a)
                                 .name = kind_has_name(kind) ? names[kind_borrows_name(kind) ? 0 : a]
                                                             : NULL,
                                 .user = a + 1,
-                                .command = kind_is_exec(kind) ? a + 1 : 0};
+                                .command_hash = kind_is_exec(kind) ? a + 1 : 0};
 }
 
 /* Only the parts of a node that the real files use are cleared, because a whole one is large. */
@@ -337,23 +338,23 @@ static void boot(uint32_t h)
     static struct application_list list;
 
     hosts_free(n);
-    memset(n->hosts.reported, 0, sizeof n->hosts.reported);
-    memset(n->hosts.sources, 0xff, sizeof n->hosts.sources);
+    memset(n->hosts.member_reports, 0, sizeof n->hosts.member_reports);
+    memset(n->hosts.table_inputs, 0xff, sizeof n->hosts.table_inputs);
     memset(&n->applications, 0, sizeof n->applications);
-    n->auto_handover = (struct auto_handover){.links.check_at = NEVER};
+    n->auto_handover = (struct auto_handover){.missing_link.next_check_at = NEVER};
     n->handover.current.phase = NODE_HANDOVER_NONE;
     n->raft = &cores[h];
     n->raft->view = (struct raft_view){.state = RAFT_FOLLOWER, .term = 1};
     n->config.raft.id = h + 1;
     n->config.raft.election_timeout_ms = UINT32_MAX / 2; /* so no gap between turns is a pause */
     n->now = c->now;
-    n->led_at = 0;
+    n->last_led_at = 0;
     members.members[h] = (struct raft_member){.id = h + 1, .role = RAFT_VOTER};
     node_set_drained(n, c->w.drained >> h & 1);
     if (c->w.priority[0]) {
         node_set_priority(n, (uint32_t)(c->w.priority[h] - '0'));
     }
-    list.is_set = true;
+    list.is_configured = true;
     list.count = 0;
     APP_EACH (a) {
         const char condition = c->w.condition[a][h];
@@ -369,7 +370,7 @@ static void boot(uint32_t h)
         }
     }
     if (c->w.has_list) {
-        node_set_applications(n, &list);
+        node_set_expected_apps(n, &list);
     }
 }
 

@@ -4,26 +4,26 @@
 
 enum { SMALLEST = 24, STEP = 16 }; /* the sizes that glibc gives out without waste */
 
-void *heap_alloc(struct heap *h, size_t size)
+void *heap_alloc(struct small_block_cache *h, size_t size)
 {
     size_t kind = size > SMALLEST ? (size - SMALLEST + STEP - 1) / STEP : 0;
 
-    return kind < HEAP_SIZES ? mem_cache_take(&h->sizes[kind], SMALLEST + kind * STEP)
+    return kind < HEAP_SIZES ? mem_cache_take(&h->caches_by_size[kind], SMALLEST + kind * STEP)
                              : mem_alloc(size);
 }
 
-void heap_free(struct heap *h, void *block)
+void heap_free(struct small_block_cache *h, void *block)
 {
     size_t kind = block ? (mem_capacity(block) - SMALLEST) / STEP : HEAP_SIZES;
 
     if (kind < HEAP_SIZES) {
-        mem_cache_give(&h->sizes[kind], block);
+        mem_cache_return_block(&h->caches_by_size[kind], block);
     } else {
         mem_free(block);
     }
 }
 
-void *heap_realloc(struct heap *h, void *block, size_t size)
+void *heap_realloc(struct small_block_cache *h, void *block, size_t size)
 {
     if (block && size <= mem_capacity(block)) {
         return block;
@@ -36,14 +36,14 @@ void *heap_realloc(struct heap *h, void *block, size_t size)
     return larger;
 }
 
-void heap_done(struct heap *h)
+void heap_done(struct small_block_cache *h)
 {
     for (size_t kind = 0; kind < HEAP_SIZES; kind++) {
-        mem_cache_done(&h->sizes[kind]);
+        mem_cache_done(&h->caches_by_size[kind]);
     }
 }
 
-void fifo_put(struct heap *h, struct fifo *f, const uint8_t *data, size_t size)
+void fifo_put(struct small_block_cache *h, struct fifo *f, const uint8_t *data, size_t size)
 {
     size_t begin = f->block ? (size_t)(f->data - f->block) : 0;
 
@@ -61,7 +61,7 @@ void fifo_put(struct heap *h, struct fifo *f, const uint8_t *data, size_t size)
     f->size += size;
 }
 
-void fifo_drop(struct heap *h, struct fifo *f, size_t size)
+void fifo_drop(struct small_block_cache *h, struct fifo *f, size_t size)
 {
     if (size < f->size) {
         f->data += size;

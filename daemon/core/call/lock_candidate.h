@@ -9,15 +9,15 @@
 enum { LOCK_CANDIDATE_RETRY_MS = 50 }; /* retry delay after the leader has not answered */
 
 struct lock_candidate {
-    struct lock_queue_entry queue;
+    struct lock_queue_entry queue_entry;
     uint64_t ttl_s; /* if above 0, the call's lease is new, and is granted with the key */
     /* The client learns the id of the new lease only if it wins. So the call renews the lease until
      * then, and revokes it after any other end. */
     bool owns_lease;
-    mono_ms wait_ends; /* UINT64_MAX if the wait never ends */
-    call_step *won;    /* runs when the lock is won; the call's `time` is that of the lease */
-    call_step *lost;   /* runs when the wait has ended, and the key is deleted */
-    call_step *enter;  /* next step of lock_candidate_unless_evicted() */
+    mono_ms wait_deadline;  /* UINT64_MAX if the wait never ends */
+    call_step *on_acquired; /* runs when the lock is won; the call's `time` is that of the lease */
+    call_step *on_wait_timeout;  /* runs when the wait has ended, and the key is deleted */
+    call_step *enter_queue_step; /* next step of lock_candidate_unless_evicted() */
     mono_ms renew_at;
     uint32_t leave_attempts; /* attempts to leave the queue so far */
 };
@@ -35,7 +35,7 @@ void lock_candidate_enter(struct call *call, const void *value, size_t value_siz
  * the call. It must be the last action of a step. */
 void lock_candidate_unless_evicted(struct call *call, call_step *next);
 /* Ends the call and returns true if the leader's answer says that the call's lease is evicted. */
-bool lock_candidate_is_evicted(struct call *call);
+bool lock_candidate_end_if_evicted(struct call *call);
 
 extern const char lock_candidate_gone_text[]; /* the sentence for -RD_ENO_LEASE */
 

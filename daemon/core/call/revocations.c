@@ -10,132 +10,133 @@
 
 enum { AGAIN_MS = 50 };
 
-struct revocation_state { /* the `own` of a call */
+struct revocation_state { /* the `handler_state` of a call */
     struct revocation revocation;
-    revocation_cb *revoked;
-    uint64_t granted;
-    uint32_t keys; /* number of keys examined */
+    revocation_cb *on_revoked;
+    uint64_t grant_index;
+    uint32_t keys_examined; /* number of keys examined */
 };
 
 static bool record_lock_name(void *call, const struct state_kv *kv)
 {
-    struct revocation_state *w = ((struct call *)call)->own;
-    uint16_t prefix_size = state_candidate_prefix(kv);
+    struct revocation_state *w = ((struct call *)call)->handler_state;
+    uint16_t prefix_size = state_candidate_prefix_size(kv);
     struct state_kv ahead;
 
-    if (prefix_size && prefix_size <= sizeof w->revocation.name + 1) {
-        w->revocation.name_size = (uint16_t)(prefix_size - 1);
-        memcpy(w->revocation.name, kv->key, w->revocation.name_size);
-        w->revocation.held =
+    if (prefix_size && prefix_size <= sizeof w->revocation.lock_name + 1) {
+        w->revocation.lock_name_size = (uint16_t)(prefix_size - 1);
+        memcpy(w->revocation.lock_name, kv->key, w->revocation.lock_name_size);
+        w->revocation.held_lock =
             !state_candidate_before(call_state(call), kv->key, kv->key_size, &ahead);
     }
-    return !w->revocation.held && ++w->keys < STATE_DELETES_MAX;
+    return !w->revocation.held_lock && ++w->keys_examined < STATE_DELETES_MAX;
 }
 
 /* Returns true if the end of the owner does not prove that the call's lease may be revoked. A
  * client of another member may be using the lease. Or the lease is outdated, and keeps a lock
  * closed for a holder that the data does not know. */
-static bool may_be_in_use(const struct call *call)
+static bool may_lease_be_in_use(const struct call *call)
 {
     return node_lease_is_renewed_elsewhere(call->calls->config.node, call->lease) ||
-           lease_predates_loss(call_state(call), call->lease);
+           lease_predates_data_loss(call_state(call), call->lease);
 }
 
-static void attempt(struct call *call);
+static void submit_revocation(struct call *call);
 
 /* Handles the result of a revocation, and retries after a failure. It gives up after one TTL,
  * because the longer this node is cut off, the more renewals through other members it may have
  * missed. */
-static void answered(struct call *call)
+static void on_revocation_result(struct call *call)
 {
-    const struct revocation_state *w = call->own;
-    const struct state_lease *lease = state_lease(call_state(call), call->lease);
+    const struct revocation_state *w = call->handler_state;
+    const struct state_lease *lease = state_find_lease(call_state(call), call->lease);
 
     if (call->code == 0) {
-        w->revoked(call->owner, &w->revocation);
+        w->on_revoked(call->lease_owner, &w->revocation);
     }
     if (call->code == 0 || call->code == -RD_ENO_LEASE || call->code == -RD_EREMOVED || !lease ||
-        call->calls->now - call->began >= lease->ttl_s * 1000) {
+        call->calls->now - call->started_at >= lease->ttl_s * 1000) {
         call_reply(call, NULL);
     } else {
-        call_sleep(call, call->calls->now + AGAIN_MS, attempt);
+        call_sleep(call, call->calls->now + AGAIN_MS, submit_revocation);
     }
 }
 
 /* Checks that the lease should still be revoked, records which lock it is for, and returns its
  * binding. Otherwise ends the call and returns NULL. */
-static struct lease_binding *examine(struct call *call)
+static struct lease_binding *recheck_binding_or_end(struct call *call)
 {
-    struct revocation_state *w = call->own;
+    struct revocation_state *w = call->handler_state;
     struct lease_binding *binding =
         bindings_find(&call->calls->bindings, call_state(call), call->lease);
 
-    if (!binding || binding->granted != w->granted || may_be_in_use(call)) {
+    if (!binding || binding->grant_index != w->grant_index || may_lease_be_in_use(call)) {
         call_reply(call, NULL);
         return NULL;
     }
-    w->keys = 0;
-    state_each_leased(call_state(call), call->lease, record_lock_name, call);
+    w->keys_examined = 0;
+    state_each_key_of_lease(call_state(call), call->lease, record_lock_name, call);
     return binding;
 }
 
-static void attempt(struct call *call)
+static void submit_revocation(struct call *call)
 {
-    const struct revocation_state *w = call->own;
+    const struct revocation_state *w = call->handler_state;
     const struct state_op revoke = {.type = STATE_OP_REVOKE,
                                     .flags = STATE_IN_PARTS,
                                     .lease = call->lease,
-                                    .granted_by = w->granted};
+                                    .max_grant_index = w->grant_index};
 
-    if (examine(call)) {
-        call_write(call, lock_end_txn(&revoke, LOCK_END_DIED), answered);
+    if (recheck_binding_or_end(call)) {
+        call_write(call, lock_end_revoke_txn(&revoke, LOCK_END_DIED), on_revocation_result);
     }
 }
 
-static void skip_and_attempt(struct call *call)
+static void skip_waiters_and_revoke(struct call *call)
 {
-    const struct revocation *r = &((const struct revocation_state *)call->own)->revocation;
+    const struct revocation *r =
+        &((const struct revocation_state *)call->handler_state)->revocation;
 
-    skip_unavailable(call, cursor_over(r->name, r->name_size), attempt);
+    skip_unavailable_waiters(call, cursor_over(r->lock_name, r->lock_name_size), submit_revocation);
 }
 
-static void begin(struct call *call)
+static void begin_revocation(struct call *call)
 {
-    const struct revocation_state *w = call->own;
-    struct lease_binding *binding = examine(call);
+    const struct revocation_state *w = call->handler_state;
+    struct lease_binding *binding = recheck_binding_or_end(call);
 
     if (!binding) {
         return;
     }
     binding->is_revoked = true; /* no renewal may succeed while this call waits */
-    if (w->revocation.held) {
-        skip_catch_up(call, skip_and_attempt);
+    if (w->revocation.held_lock) {
+        skip_read_first_if_lagging(call, skip_waiters_and_revoke);
     } else {
-        attempt(call);
+        submit_revocation(call);
     }
 }
 
-static void done(struct call *call)
+static void release_revocation_slot(struct call *call)
 {
-    call->calls->bindings.revoking--;
+    call->calls->bindings.open_revocations--;
 }
 
 void revocations_start(struct frontend *frontend, struct lease_owner *owner, revocation_cb *revoked)
 {
-    static const struct method method = {begin, CALL_UNCOUNTED, METHOD_URGENT};
+    static const struct method method = {begin_revocation, CALL_UNCOUNTED, METHOD_URGENT};
     struct lease_bindings *bindings = &frontend->calls->bindings;
 
-    while (owner->bindings_count > 0 && bindings->revoking < REVOCATIONS_MAX) {
+    while (owner->bindings_count > 0 && bindings->open_revocations < REVOCATIONS_MAX) {
         struct lease_binding *binding = LIST_FIRST(&owner->bindings);
         struct call *call = call_new(frontend, &method, NULL, NULL);
-        struct revocation_state *w = call_alloc_state(call, sizeof *w, done);
+        struct revocation_state *w = call_alloc_state(call, sizeof *w, release_revocation_slot);
 
         w->revocation.lease = call->lease = binding->lease;
-        w->granted = binding->granted;
-        w->revoked = revoked;
-        bindings->revoking++;
+        w->grant_index = binding->grant_index;
+        w->on_revoked = revoked;
+        bindings->open_revocations++;
         call_set_owner(call, owner);
-        binding_detach(binding);
-        calls_start(call);
+        binding_detach_owner(binding);
+        calls_start_call(call);
     }
 }

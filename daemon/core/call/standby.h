@@ -37,11 +37,12 @@ struct standby_facts { /* about the members and one lock; borrowed until the nod
     struct node_health health;
     /* False if this node is cut off, so that other members seem to have faults that they do not
      * have. */
-    bool is_in_touch;
-    bool has_sought_proof, has_proof; /* proof that the lock's check can pass on a standby */
+    bool has_quorum_contact;
+    bool is_check_result_cached,
+        check_passes_on_standby; /* proof that the lock's check can pass on a standby */
 };
 
-struct standby_facts standby_facts_of(const struct node *node, mono_ms now);
+struct standby_facts standby_collect_facts(const struct node *node, mono_ms now);
 
 /* Returns the flags of enum standby_obstacle that keep a candidate from taking over its lock, or 0.
  * `unrenewed_ms` is the time since its last renewal. Only the leader knows that, so a caller that
@@ -53,12 +54,12 @@ uint32_t standby_member_obstacles(const struct standby_facts *facts, raft_id mem
 
 /* Returns true if the candidate's client has promised to step down when asked, and to rejoin the
  * queue when skipped. */
-bool standby_yields(const struct state *state, const struct state_kv *candidate);
+bool standby_yields_when_asked(const struct state *state, const struct state_kv *candidate);
 
 /* Returns the revision at which a planned move last chose this candidate, or 0 if none has. */
 uint64_t standby_chosen_revision(const struct state *state, const struct state_kv *candidate);
 
-struct standby_words {
+struct standby_obstacle_texts {
     uint32_t obstacle;
     const char *refusal; /* continues the phrase "the waiting contestant" */
     const char *state;   /* a host's state in the views, also for programs */
@@ -67,6 +68,6 @@ struct standby_words {
 
 /* Returns the texts for the first of these obstacles that is in STANDBY_KNOWN. All texts are NULL
  * if there is none. */
-struct standby_words standby_words_of(uint32_t obstacles);
+struct standby_obstacle_texts standby_describe_obstacle(uint32_t obstacles);
 
 #endif

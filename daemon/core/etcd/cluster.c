@@ -8,11 +8,11 @@
 #include "core/etcd/handlers.h"
 #include "core/raft/membership.h"
 
-static char **list_of(struct call *call, const char *text)
+static char **single_string_list(struct call *call, const char *text)
 {
-    char **list = pool_list(&call->calls->scratch, 1);
+    char **list = pool_pointer_array(&call->calls->scratch, 1);
 
-    list[0] = pool_text(&call->calls->scratch, text);
+    list[0] = pool_strdup(&call->calls->scratch, text);
     return list;
 }
 
@@ -26,25 +26,25 @@ static bool is_usable_url(const char *url, bool is_on_this_host)
     return host && (is_on_this_host || !units_is_loopback(host + strlen("://")));
 }
 
-static Etcd__Member *member_message(struct call *call, const struct raft_member *member,
-                                    const struct peer_hello *own)
+static Etcd__Member *build_member_message(struct call *call, const struct raft_member *member,
+                                          const struct peer_hello *own)
 {
     const struct node *node = call->calls->config.node;
     const struct peer_hello *hello =
         member->id == own->id ? own : node_peer_hello(node, member->id);
-    Etcd__Member *out = etcd_message(call, &etcd__member__descriptor);
+    Etcd__Member *out = etcd_new_scratch_message(call, &etcd__member__descriptor);
     char peer[sizeof "raftd://" + RAFT_ADDRESS_SIZE];
 
     (void)snprintf(peer, sizeof peer, "raftd://%s", member->address);
     out->id = member->id;
     out->islearner = member->role == RAFT_LEARNER;
     out->n_peerurls = 1;
-    out->peerurls = list_of(call, peer);
-    out->name = pool_text(&call->calls->scratch, node_member_name(node, member->id));
+    out->peerurls = single_string_list(call, peer);
+    out->name = pool_strdup(&call->calls->scratch, node_member_name(node, member->id));
     if (hello) {
         out->n_clienturls =
             is_usable_url(hello->api_url, hello == own || units_is_loopback(member->address));
-        out->clienturls = list_of(call, hello->api_url);
+        out->clienturls = single_string_list(call, hello->api_url);
     }
     return out;
 }
@@ -56,16 +56,16 @@ static void reply_members(struct call *call)
     struct peer_hello own;
 
     node_hello_get(call->calls->config.node, &own);
-    answer.header = etcd_header(call, 0);
-    answer.members = pool_list(&call->calls->scratch, m->members_count);
+    answer.header = etcd_new_header(call, 0);
+    answer.members = pool_pointer_array(&call->calls->scratch, m->members_count);
     for (; answer.n_members < m->members_count; answer.n_members++) {
         answer.members[answer.n_members] =
-            member_message(call, &m->members[answer.n_members], &own);
+            build_member_message(call, &m->members[answer.n_members], &own);
     }
     etcd_reply(call, &answer.base);
 }
 
-void etcd_members(struct call *call)
+void etcd_list_members(struct call *call)
 {
     if (((const Etcd__MemberListRequest *)call_request(call))->linearizable) {
         call_read(call, reply_members);
@@ -84,17 +84,17 @@ void etcd_status(struct call *call)
 
     raft_view_get(raft, &view);
     etcd__status_response__init(&answer);
-    answer.header = etcd_header_now(call);
-    answer.version = answer.storageversion = pool_text(&call->calls->scratch, ETCD_VERSION);
+    answer.header = etcd_current_header(call);
+    answer.version = answer.storageversion = pool_strdup(&call->calls->scratch, ETCD_VERSION);
     answer.dbsize = answer.dbsizeinuse = bytes ? (int64_t)bytes : 1; /* etcdctl divides by it */
     answer.dbsizequota = (int64_t)node_quota(call->calls->config.node);
-    answer.downgradeinfo = etcd_message(call, &etcd__empty__descriptor);
+    answer.downgradeinfo = etcd_new_scratch_message(call, &etcd__empty__descriptor);
     answer.leader = call->calls->leaderless_since ? 0 : view.leader;
     answer.raftindex = view.commit;
     answer.raftterm = view.term;
-    answer.raftappliedindex = state_index(call_state(call));
+    answer.raftappliedindex = state_applied_index(call_state(call));
     answer.n_errors = answer.leader == 0;
-    answer.errors = list_of(call, etcd_error(ETCD_NO_LEADER).why);
+    answer.errors = single_string_list(call, etcd_failure_to_error(ETCD_NO_LEADER).why);
     answer.islearner = self && self->role == RAFT_LEARNER;
     etcd_reply(call, &answer.base);
 }
@@ -124,12 +124,12 @@ void etcd_move_leader(struct call *call)
 {
     uint64_t target = ((const Etcd__MoveLeaderRequest *)call_request(call))->targetid;
 
-    if (user_is_confined(call->user)) {
+    if (user_has_key_prefix(call->user)) {
         etcd_fail(call, ETCD_DENIED);
     } else if (target == 0 || target != (raft_id)target) {
         etcd_fail(call, ETCD_BAD_TRANSFEREE);
     } else {
-        call_transfer(call, (raft_id)target, reply_after_transfer);
+        call_transfer_leadership(call, (raft_id)target, reply_after_transfer);
     }
 }
 
@@ -139,7 +139,7 @@ void etcd_auth_status(struct call *call)
     Etcd__AuthStatusResponse answer;
 
     etcd__auth_status_response__init(&answer);
-    answer.header = etcd_header_now(call);
+    answer.header = etcd_current_header(call);
     answer.enabled = context->has_users;
     etcd_reply(call, &answer.base);
 }
@@ -148,9 +148,9 @@ void etcd_authenticate(struct call *call)
 {
     const Etcd__AuthenticateRequest *request = call_request(call);
     const struct etcd_context *context = call->frontend->context;
-    struct buf *token = call_text(call);
+    struct buf *token = call_text_buffer(call);
     enum etcd_failure failure =
-        context->log_in(context->arg, call, request->name, request->password, token);
+        context->log_in(context->log_in_arg, call, request->name, request->password, token);
     Etcd__AuthenticateResponse answer;
 
     if (failure) {
@@ -158,7 +158,7 @@ void etcd_authenticate(struct call *call)
         return;
     }
     etcd__authenticate_response__init(&answer);
-    answer.header = etcd_header_now(call);
-    answer.token = pool_text(&call->calls->scratch, buf_str(token));
+    answer.header = etcd_current_header(call);
+    answer.token = pool_strdup(&call->calls->scratch, buf_str(token));
     etcd_reply(call, &answer.base);
 }

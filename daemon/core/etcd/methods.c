@@ -16,13 +16,13 @@
  * all paths that begin with it. */
 /* clang-format off */
 const struct etcd_method etcd_methods[] = {
-    {"kv/range", SERVER "KV/Range", TAKES(range_request), RUN(etcd_kv_request, READ, 0), 0,
+    {"kv/range", SERVER "KV/Range", TAKES(range_request), RUN(etcd_handle_kv_request, READ, 0), 0,
      "Reads a key or a range of keys."},
-    {"kv/put", SERVER "KV/Put", TAKES(put_request), RUN(etcd_kv_request, WRITE, 0), 0,
+    {"kv/put", SERVER "KV/Put", TAKES(put_request), RUN(etcd_handle_kv_request, WRITE, 0), 0,
      "Writes a key."},
-    {"kv/deleterange", SERVER "KV/DeleteRange", TAKES(delete_range_request), RUN(etcd_kv_request, WRITE, 0), 0,
+    {"kv/deleterange", SERVER "KV/DeleteRange", TAKES(delete_range_request), RUN(etcd_handle_kv_request, WRITE, 0), 0,
      "Deletes a key or a range. More than 10,000 keys take several revisions."},
-    {"kv/txn", SERVER "KV/Txn", TAKES(txn_request), RUN(etcd_kv_request, WRITE, 0), 0,
+    {"kv/txn", SERVER "KV/Txn", TAKES(txn_request), RUN(etcd_handle_kv_request, WRITE, 0), 0,
      "Compares, then runs one of two lists of operations."},
     {"kv/compaction", SERVER "KV/Compact", TAKES(compaction_request), RUN(etcd_compact, UNCOUNTED, 0), 0,
      "This node drops its history before the revision. The history is bounded without it."},
@@ -37,7 +37,7 @@ const struct etcd_method etcd_methods[] = {
      "Renews a lease. For an unknown lease, the answer has no TTL."},
     {"lease/timetolive", SERVER "Lease/LeaseTimeToLive", TAKES(lease_time_to_live_request), RUN(etcd_time_to_live, READ, 0), 0,
      "The remaining seconds, rounded up. For an unknown lease, -1."},
-    {"lease/leases", SERVER "Lease/LeaseLeases", TAKES(empty), RUN(etcd_leases, READ, 0), 0,
+    {"lease/leases", SERVER "Lease/LeaseLeases", TAKES(empty), RUN(etcd_list_leases, READ, 0), 0,
      "The ids of all leases."},
 
     {"election/campaign", ELECTION "Campaign", TAKES(campaign_request), RUN(etcd_campaign, WRITE, METHOD_HELD), ETCD_LOCK_SERVICE,
@@ -46,16 +46,16 @@ const struct etcd_method etcd_methods[] = {
      "Changes the value of the holder."},
     {"election/resign", ELECTION "Resign", TAKES(resign_request), RUN(etcd_resign, WRITE, 0), ETCD_LOCK_SERVICE,
      "Gives up the name."},
-    {"election/leader", ELECTION "Leader", TAKES(leader_request), RUN(etcd_leader, READ, 0), ETCD_LOCK_SERVICE,
+    {"election/leader", ELECTION "Leader", TAKES(leader_request), RUN(etcd_get_election_leader, READ, 0), ETCD_LOCK_SERVICE,
      "The key and the value of the holder."},
-    {"election/observe", ELECTION "Observe", TAKES(leader_request), RUN(etcd_observe, UNCOUNTED, METHOD_STREAM | METHOD_HELD), ETCD_LOCK_SERVICE,
+    {"election/observe", ELECTION "Observe", TAKES(leader_request), RUN(etcd_observe_election, UNCOUNTED, METHOD_STREAM | METHOD_HELD), ETCD_LOCK_SERVICE,
      "The same as a stream: now and at each change."},
     {"lock/lock", LOCK "Lock", TAKES(lock_request), RUN(etcd_lock, WRITE, METHOD_HELD), ETCD_LOCK_SERVICE,
      "A campaign without a value."},
     {"lock/unlock", LOCK "Unlock", TAKES(unlock_request), RUN(etcd_unlock, WRITE, 0), ETCD_LOCK_SERVICE,
      "Deletes the key of the lock."},
 
-    {"cluster/member/list", SERVER "Cluster/MemberList", TAKES(member_list_request), LOCAL(etcd_members), ETCD_PUBLIC,
+    {"cluster/member/list", SERVER "Cluster/MemberList", TAKES(member_list_request), LOCAL(etcd_list_members), ETCD_PUBLIC,
      "The members and their URLs, except the loopback URLs of members on other hosts."},
     {"maintenance/status", SERVER "Maintenance/Status", TAKES(empty), LOCAL(etcd_status), 0,
      "The leader, the term, the indexes and the size of the state."},
@@ -84,7 +84,7 @@ const struct etcd_method etcd_methods[] = {
 
 enum { METHODS = sizeof etcd_methods / sizeof *etcd_methods };
 
-static bool stands_for(const char *known, const char *path, size_t size)
+static bool path_matches(const char *known, const char *path, size_t size)
 {
     size_t length = strlen(known);
 
@@ -92,7 +92,7 @@ static bool stands_for(const char *known, const char *path, size_t size)
            memcmp(known, path, length) == 0;
 }
 
-const struct etcd_method *etcd_find(const char *path)
+const struct etcd_method *etcd_find_http_method(const char *path)
 {
     static const char *const aliases[] = {"kv/lease/revoke", "kv/lease/timetolive",
                                           "kv/lease/leases"};
@@ -102,14 +102,14 @@ const struct etcd_method *etcd_find(const char *path)
     }
     size_t size = strlen(path);
     for (const struct etcd_method *m = etcd_methods; m < etcd_methods + METHODS; m++) {
-        if (stands_for(m->path, path, size)) {
+        if (path_matches(m->http_path, path, size)) {
             return m;
         }
     }
     return NULL;
 }
 
-const struct etcd_method *etcd_find_rpc(const char *path, size_t size)
+const struct etcd_method *etcd_find_grpc_method(const char *path, size_t size)
 {
     static const struct etcd_method health[] = {{NULL, HEALTH "Check", TAKES(health_check_request),
                                                  LOCAL(etcd_check_health), ETCD_PUBLIC, NULL},
@@ -121,10 +121,10 @@ const struct etcd_method *etcd_find_rpc(const char *path, size_t size)
                                                  NULL}};
 
     for (const struct etcd_method *m = etcd_methods; m < etcd_methods + METHODS; m++) {
-        if (stands_for(m->rpc, path, size)) {
+        if (path_matches(m->grpc_path, path, size)) {
             return m;
         }
     }
-    const struct etcd_method *m = &health[stands_for(health[1].rpc, path, size)];
-    return stands_for(m->rpc, path, size) ? m : NULL;
+    const struct etcd_method *m = &health[path_matches(health[1].grpc_path, path, size)];
+    return path_matches(m->grpc_path, path, size) ? m : NULL;
 }

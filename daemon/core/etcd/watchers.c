@@ -14,7 +14,7 @@ static int by_place(const struct watcher *a, const struct watcher *b)
 
 static void watcher_free(struct watcher *w)
 {
-    watch_close(w->open);
+    watch_close(w->state_watch);
     mem_free(w);
 }
 
@@ -25,35 +25,36 @@ TREE_CLEAR(watcher_ids, watcher, by_id, watcher_free)
 
 void watchers_init(struct watchers *all, struct stream_slots *slots)
 {
-    *all = (struct watchers){.slots = slots};
-    TAILQ_INIT(&all->early);
+    *all = (struct watchers){.limit_slots = slots};
+    TAILQ_INIT(&all->starting_in_future);
 }
 
 void watchers_done(struct watchers *all)
 {
-    for (struct watcher *w = NULL; (w = watchers_each(all, w)) != NULL;) {
-        stream_slots_release(all->slots, &w->slot);
+    for (struct watcher *w = NULL; (w = watchers_next(all, w)) != NULL;) {
+        stream_slots_release(all->limit_slots, &w->limit_slot);
     }
-    watcher_ids_clear(&all->ids);
+    watcher_ids_clear(&all->tree_by_id);
 }
 
 struct watcher *watchers_find(struct watchers *all, int64_t id)
 {
     struct watcher wanted = {.id = id};
 
-    return RB_FIND(watcher_ids, &all->ids, &wanted);
+    return RB_FIND(watcher_ids, &all->tree_by_id, &wanted);
 }
 
-struct watcher *watchers_at(struct watchers *all, uint32_t place)
+struct watcher *watchers_find_by_offset(struct watchers *all, uint32_t place)
 {
     struct watcher wanted = {.token_offset = place};
 
-    return RB_FIND(watcher_places, &all->places, &wanted);
+    return RB_FIND(watcher_places, &all->tree_by_token_offset, &wanted);
 }
 
-struct watcher *watchers_each(struct watchers *all, struct watcher *previous)
+struct watcher *watchers_next(struct watchers *all, struct watcher *previous)
 {
-    return previous ? RB_NEXT(watcher_ids, &all->ids, previous) : RB_MIN(watcher_ids, &all->ids);
+    return previous ? RB_NEXT(watcher_ids, &all->ids, previous)
+                    : RB_MIN(watcher_ids, &all->tree_by_id);
 }
 
 void watcher_enqueue(struct watcher *w, struct watcher_queue *queue)
@@ -69,7 +70,7 @@ void watcher_enqueue(struct watcher *w, struct watcher_queue *queue)
 
 /* Returns an unused watch id. Ids are not reused, because the client may still send a cancellation
  * for an old one. */
-static int64_t free_id(struct watchers *all)
+static int64_t allocate_watch_id(struct watchers *all)
 {
     while (watchers_find(all, all->next_id)) {
         all->next_id++;
@@ -77,59 +78,61 @@ static int64_t free_id(struct watchers *all)
     return all->next_id++;
 }
 
-static uint32_t free_place(struct watchers *all)
+static uint32_t allocate_token_offset(struct watchers *all)
 {
     do {
-        all->next_place = (all->next_place + 1) % CALL_TOKEN;
-    } while (watchers_at(all, all->next_place));
-    return all->next_place;
+        all->last_token_offset = (all->last_token_offset + 1) % CALL_TOKEN;
+    } while (watchers_find_by_offset(all, all->last_token_offset));
+    return all->last_token_offset;
 }
 
 struct watcher *watchers_open(struct watchers *all, const struct call *call, int64_t id,
                               struct watch_options options, bool is_for_lock)
 {
-    struct stream_slot slot = call_stream_slot(
+    struct stream_slot slot = call_make_stream_slot(
         call, (uint8_t)(1 + (options.span.key_size + options.span.end_size) / SLOT_BYTES));
 
-    if (!stream_slots_take(all->slots, &slot, is_for_lock)) {
+    if (!stream_slots_take(all->limit_slots, &slot, is_for_lock)) {
         return NULL;
     }
-    uint32_t place = free_place(all);
-    options.token = call->token + place;
+    uint32_t place = allocate_token_offset(all);
+    options.owner_token = call->token + place;
     struct watch *open = watch_open(state_watches(call_state(call)), &options);
     struct watcher *w = mem_alloc(sizeof *w);
-    *w = (struct watcher){
-        .open = open, .id = id ? id : free_id(all), .token_offset = place, .slot = slot};
+    *w = (struct watcher){.state_watch = open,
+                          .id = id ? id : allocate_watch_id(all),
+                          .token_offset = place,
+                          .limit_slot = slot};
     all->count++;
-    RB_INSERT(watcher_ids, &all->ids, w);
-    RB_INSERT(watcher_places, &all->places, w);
-    if (options.start > state_revision(call_state(call)) + 1) {
-        w->waits_for = options.start - 1;
-        TAILQ_INSERT_TAIL(&all->early, w, early_link);
+    RB_INSERT(watcher_ids, &all->tree_by_id, w);
+    RB_INSERT(watcher_places, &all->tree_by_token_offset, w);
+    if (options.start_revision > state_revision(call_state(call)) + 1) {
+        w->awaited_revision = options.start_revision - 1;
+        TAILQ_INSERT_TAIL(&all->starting_in_future, w, future_start_link);
     }
     return w;
 }
 
 void watchers_close(struct watchers *all, struct watcher *w)
 {
-    if (w->waits_for) {
-        TAILQ_REMOVE(&all->early, w, early_link);
+    if (w->awaited_revision) {
+        TAILQ_REMOVE(&all->starting_in_future, w, future_start_link);
     }
     watcher_enqueue(w, NULL);
     all->count--;
-    stream_slots_release(all->slots, &w->slot);
-    RB_REMOVE(watcher_ids, &all->ids, w);
-    RB_REMOVE(watcher_places, &all->places, w);
+    stream_slots_release(all->limit_slots, &w->limit_slot);
+    RB_REMOVE(watcher_ids, &all->tree_by_id, w);
+    RB_REMOVE(watcher_places, &all->tree_by_token_offset, w);
     watcher_free(w);
 }
 
-bool watchers_start_in_future(struct watchers *all, uint64_t revision)
+bool watchers_any_future_start(struct watchers *all, uint64_t revision)
 {
     struct watcher *w;
 
-    while ((w = TAILQ_FIRST(&all->early)) != NULL && w->waits_for <= revision) {
-        TAILQ_REMOVE(&all->early, w, early_link);
-        w->waits_for = 0;
+    while ((w = TAILQ_FIRST(&all->starting_in_future)) != NULL && w->awaited_revision <= revision) {
+        TAILQ_REMOVE(&all->starting_in_future, w, future_start_link);
+        w->awaited_revision = 0;
     }
     return w != NULL;
 }

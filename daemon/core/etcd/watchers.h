@@ -1,5 +1,5 @@
 /* watchers.h - the watches of one stream. Its memory is proportional to the open watches, and only
- * watchers_each() visits all of them. For this directory only. */
+ * watchers_next() visits all of them. For this directory only. */
 #ifndef RAFTD_CORE_ETCD_WATCHERS_H
 #define RAFTD_CORE_ETCD_WATCHERS_H
 
@@ -11,24 +11,25 @@ TAILQ_HEAD(watcher_queue, watcher);
 
 struct watcher {
     RB_ENTRY(watcher) by_id, by_place;
-    TAILQ_ENTRY(watcher) link, early_link;
+    TAILQ_ENTRY(watcher) link, future_start_link;
     struct watcher_queue *queue; /* NULL if it is in no queue */
-    struct watch *open;
+    struct watch *state_watch;
     int64_t id;
     uint32_t token_offset; /* the lower part of its watch's token */
-    uint64_t waits_for; /* the revision before its start, if the node may not have it yet; else 0 */
-    struct stream_slot slot;
-    bool prev_kv, fragment, progress_notify;
-    bool is_notice_due;
+    uint64_t
+        awaited_revision; /* the revision before its start, if the node may not have it yet; else 0 */
+    struct stream_slot limit_slot;
+    bool wants_prev_kv, allows_fragments, progress_notify;
+    bool is_progress_due;
 };
 
 struct watchers {
-    RB_HEAD(watcher_ids, watcher) ids;
-    RB_HEAD(watcher_places, watcher) places;
-    struct watcher_queue early; /* those with `waits_for` */
-    struct stream_slots *slots;
+    RB_HEAD(watcher_ids, watcher) tree_by_id;
+    RB_HEAD(watcher_places, watcher) tree_by_token_offset;
+    struct watcher_queue starting_in_future; /* those with `awaited_revision` */
+    struct stream_slots *limit_slots;
     int64_t next_id;
-    uint32_t next_place, count;
+    uint32_t last_token_offset, count;
 };
 
 void watchers_init(struct watchers *all, struct stream_slots *slots);
@@ -39,12 +40,12 @@ struct watcher *watchers_open(struct watchers *all, const struct call *call, int
                               struct watch_options options, bool is_for_lock);
 void watchers_close(struct watchers *all, struct watcher *w);
 struct watcher *watchers_find(struct watchers *all, int64_t id); /* NULL: none */
-struct watcher *watchers_at(struct watchers *all, uint32_t place);
+struct watcher *watchers_find_by_offset(struct watchers *all, uint32_t place);
 /* NULL gives the first */
-struct watcher *watchers_each(struct watchers *all, struct watcher *previous);
+struct watcher *watchers_next(struct watchers *all, struct watcher *previous);
 /* Returns true if some watch starts in the future: later than directly after `revision`, which is
  * this node's current revision. */
-bool watchers_start_in_future(struct watchers *all, uint64_t revision);
+bool watchers_any_future_start(struct watchers *all, uint64_t revision);
 /* NULL removes it from its queue */
 void watcher_enqueue(struct watcher *w, struct watcher_queue *queue);
 

@@ -19,7 +19,7 @@ const struct audit_record *audit_log_find(const struct audit_log *o, uint64_t id
     return NULL;
 }
 
-bool audit_log_is_under_way(const struct audit_log *o, uint32_t member, uint32_t pid)
+bool audit_log_has_open_command(const struct audit_log *o, uint32_t member, uint32_t pid)
 {
     for (const struct audit_record *item = o->items; item < o->items + o->count; item++) {
         if (item->member == member && item->pid == pid && !item->has_ended) {
@@ -29,27 +29,29 @@ bool audit_log_is_under_way(const struct audit_log *o, uint32_t member, uint32_t
     return false;
 }
 
-static bool is_before(const struct audit_record *a, const struct audit_record *b)
+static bool sorts_before(const struct audit_record *a, const struct audit_record *b)
 {
-    return a->number != b->number ? a->number < b->number : a->id < b->id;
+    return a->sequence_number != b->sequence_number ? a->sequence_number < b->sequence_number
+                                                    : a->id < b->id;
 }
 
 /* Inserts an audit record in sorted position, and returns it. Returns NULL if the set is full of
  * later records. */
-static const struct audit_record *insert(struct audit_log *o, const struct audit_record *audit)
+static const struct audit_record *insert_record(struct audit_log *o,
+                                                const struct audit_record *audit)
 {
     if (o->count == AUDIT_LOG_MAX) {
-        if (is_before(audit, &o->items[0])) {
+        if (sorts_before(audit, &o->items[0])) {
             return NULL;
         }
         memmove(o->items, o->items + 1, --o->count * sizeof *o->items);
     }
     struct audit_record *place = o->items + o->count++;
-    for (; place > o->items && is_before(audit, place - 1); place--) {
+    for (; place > o->items && sorts_before(audit, place - 1); place--) {
         *place = place[-1];
     }
     *place = *audit;
-    o->edits++;
+    o->edit_count++;
     return place;
 }
 
@@ -61,7 +63,7 @@ static const struct audit_record *merge_record(struct audit_log *o,
     const struct audit_record *found = audit_log_find(o, audit->id);
 
     if (!found) {
-        return insert(o, audit);
+        return insert_record(o, audit);
     }
     if (found->has_ended || !audit->has_ended) {
         return NULL;
@@ -69,15 +71,15 @@ static const struct audit_record *merge_record(struct audit_log *o,
     struct audit_record *known = &o->items[found - o->items];
     known->has_ended = true;
     known->took_ms = audit->took_ms;
-    known->status = audit->status;
+    known->exit_status = audit->exit_status;
     memcpy(known->error, audit->error, sizeof known->error);
-    o->edits++;
+    o->edit_count++;
     return known;
 }
 
 const struct audit_record *audit_log_record(struct audit_log *o, struct audit_record audit)
 {
-    audit.number = o->count ? o->items[o->count - 1].number + 1 : 1;
+    audit.sequence_number = o->count ? o->items[o->count - 1].sequence_number + 1 : 1;
     return merge_record(o, &audit);
 }
 
@@ -90,15 +92,15 @@ void audit_log_encode(const struct audit_log *o, uint64_t wall_ms, struct buf *o
         const size_t at = records_begin(out);
 
         buf_put_u64(out, item->id);
-        buf_put_u64(out, item->number);
+        buf_put_u64(out, item->sequence_number);
         buf_put_u64(out, item->at_ms);
         buf_put_u64(out, item->took_ms);
         buf_put_u32(out, item->member);
         buf_put_u32(out, item->uid);
         buf_put_u32(out, item->pid);
-        buf_put_u8(out, item->names_lock);
+        buf_put_u8(out, item->contains_lock_name);
         buf_put_u8(out, item->has_ended);
-        buf_put_u8(out, item->status);
+        buf_put_u8(out, item->exit_status);
         records_put_text(out, item->member_name);
         records_put_text(out, item->user);
         records_put_text(out, item->command);
@@ -106,27 +108,27 @@ void audit_log_encode(const struct audit_log *o, uint64_t wall_ms, struct buf *o
         records_put_text(out, item->error);
         records_end(out, at);
     }
-    records_close(out);
+    records_end_series(out);
 }
 
-static bool decode(struct cursor *in, struct audit_record *item)
+static bool decode_record(struct cursor *in, struct audit_record *item)
 {
     item->id = cursor_u64(in);
-    item->number = cursor_u64(in);
+    item->sequence_number = cursor_u64(in);
     item->at_ms = cursor_u64(in);
     item->took_ms = cursor_u64(in);
     item->member = cursor_u32(in);
     item->uid = cursor_u32(in);
     item->pid = cursor_u32(in);
-    item->names_lock = cursor_u8(in);
+    item->contains_lock_name = cursor_u8(in);
     item->has_ended = cursor_u8(in);
-    item->status = cursor_u8(in);
-    records_take_text(in, item->member_name, sizeof item->member_name);
-    records_take_text(in, item->user, sizeof item->user);
-    records_take_text(in, item->command, sizeof item->command);
-    records_take_text(in, item->arguments, sizeof item->arguments);
-    records_take_text(in, item->error, sizeof item->error);
-    return !in->bad && item->number <= INT64_MAX && item->took_ms <= INT64_MAX;
+    item->exit_status = cursor_u8(in);
+    records_read_text(in, item->member_name, sizeof item->member_name);
+    records_read_text(in, item->user, sizeof item->user);
+    records_read_text(in, item->command, sizeof item->command);
+    records_read_text(in, item->arguments, sizeof item->arguments);
+    records_read_text(in, item->error, sizeof item->error);
+    return !in->has_overrun && item->sequence_number <= INT64_MAX && item->took_ms <= INT64_MAX;
 }
 
 /* Converts a time from the sender's clock to this node's clock, given a reading of each. */
@@ -146,7 +148,7 @@ void audit_log_merge(struct audit_log *o, struct cursor *in, uint64_t wall_ms,
     struct audit_record audit;
 
     while (records_next(in, &record)) {
-        if (!decode(&record, &audit)) {
+        if (!decode_record(&record, &audit)) {
             continue;
         }
         audit.at_ms = to_own_clock(audit.at_ms, theirs_ms, wall_ms);

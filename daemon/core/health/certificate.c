@@ -14,16 +14,17 @@ enum {
 
 /* Returns true if a certificate has expired, or if its remaining time is below both `limit_s` and
  * its lifetime divided by `part`. */
-static bool ends_within(struct certificate_dates dates, int64_t now, int64_t limit_s, int64_t part)
+static bool expires_within(struct certificate_dates dates, int64_t now, int64_t limit_s,
+                           int64_t part)
 {
-    const int64_t left = dates.until - now;
+    const int64_t left = dates.valid_until - now;
 
-    return left <= 0 || (left < limit_s && left < (dates.until - dates.from) / part);
+    return left <= 0 || (left < limit_s && left < (dates.valid_until - dates.valid_from) / part);
 }
 
-bool certificate_is_due(struct certificate_dates dates, int64_t now)
+bool certificate_needs_renewal(struct certificate_dates dates, int64_t now)
 {
-    return ends_within(dates, now, RENEW_S, WARNING_PART);
+    return expires_within(dates, now, RENEW_S, WARNING_PART);
 }
 
 /* Determines which expiry warnings apply to the loaded certificates. A renewal is not advised if a
@@ -32,15 +33,16 @@ bool certificate_is_due(struct certificate_dates dates, int64_t now)
  * its agent has written it. */
 struct certificate_status certificate_evaluate(const struct certificate_facts *f)
 {
-    const bool is_last_day = ends_within(f->own, f->now, DAY_S, CRITICAL_PART) ||
-                             ends_within(f->last_ca, f->now, DAY_S, CRITICAL_PART);
+    const bool is_last_day = expires_within(f->node_certificate, f->now, DAY_S, CRITICAL_PART) ||
+                             expires_within(f->last_expiring_ca, f->now, DAY_S, CRITICAL_PART);
 
     return (struct certificate_status){
-        .expires = certificate_is_due(f->own, f->now) && !is_last_day &&
-                   f->reloaded_until <= f->own.until && !certificate_is_due(f->first_ca, f->now),
+        .expires_soon = certificate_needs_renewal(f->node_certificate, f->now) && !is_last_day &&
+                        f->expiry_after_reload <= f->node_certificate.valid_until &&
+                        !certificate_needs_renewal(f->first_expiring_ca, f->now),
         .is_last_day = is_last_day,
-        .ca_expires = ends_within(f->first_ca, f->now, CA_WARNING_S, WARNING_PART),
-        .wants_successor = f->own.until - f->now < DAY_S,
+        .ca_expires_soon = expires_within(f->first_expiring_ca, f->now, CA_WARNING_S, WARNING_PART),
+        .should_seek_replacement = f->node_certificate.valid_until - f->now < DAY_S,
     };
 }
 
@@ -48,14 +50,16 @@ struct certificate_status certificate_evaluate(const struct certificate_facts *f
  * because the other members may not trust it yet. Fewer host names are accepted only after the old
  * certificate has expired, because they fail some clients, while an expired certificate fails
  * all. */
-const char *certificate_obstacle(const struct certificate_facts *f,
-                                 const struct certificate_successor *next)
+const char *certificate_load_obstacle(const struct certificate_facts *f,
+                                      const struct certificate_successor *next)
 {
     if (!next->has_same_signer) {
         return "is of another CA";
     }
-    if (next->until <= f->own.until) {
+    if (next->valid_until <= f->node_certificate.valid_until) {
         return "lasts no longer";
     }
-    return next->lacks_hosts && f->now < f->own.until ? "lacks host names of the old one" : NULL;
+    return next->lacks_host_names && f->now < f->node_certificate.valid_until
+               ? "lacks host names of the old one"
+               : NULL;
 }

@@ -23,12 +23,12 @@ struct health_settings { /* the settings of one member */
     uint64_t id;
     const char *name;                 /* "" or NULL if it has none */
     uint64_t values[HEALTH_SETTINGS]; /* 0 if not reported, which counts as no difference */
-    bool has_namesake;                /* another member has the same name */
+    bool has_duplicate_name;          /* another member has the same name */
 };
 
 /* Appends a sentence that lists each value of `setting` with the members that have it. Appends
  * nothing if all members agree. */
-void health_put_difference(const struct health_settings *members, uint32_t count,
-                           enum health_setting setting, struct buf *out);
+void health_put_setting_mismatch(const struct health_settings *members, uint32_t count,
+                                 enum health_setting setting, struct buf *out);
 
 #endif

@@ -29,14 +29,14 @@ const char *health_status_name(enum health_status status);
 
 struct health_member {
     uint64_t id;
-    const char *name;  /* "" or NULL if it has none */
-    bool has_namesake; /* another member has that name */
-    bool answers;      /* answers the leader, or this node if there is no leader */
+    const char *name;        /* "" or NULL if it has none */
+    bool has_duplicate_name; /* another member has that name */
+    bool is_responsive;      /* answers the leader, or this node if there is no leader */
     uint64_t silent_ms;
     const char *refusal;    /* why the last connection to it was refused, or NULL */
-    bool is_maintained;     /* it is in maintenance */
-    const char *disk;       /* "ok", "low", "slow" or "stalled"; NULL if unknown */
-    const char *lag;        /* why a lagging voter cannot write ("is far behind"), or NULL */
+    bool is_in_maintenance; /* it is in maintenance */
+    const char *disk_state; /* "ok", "low", "slow" or "stalled"; NULL if unknown */
+    const char *lag_text;   /* why a lagging voter cannot write ("is far behind"), or NULL */
     const char *tls_fault;  /* why it could not reconnect after losing a link, or NULL */
     bool has_bad_files;     /* lost or damaged files explain the state of its disk */
     uint32_t missing_links; /* one bit for each member to which it has long had no link */
@@ -47,24 +47,25 @@ struct health_member {
 struct health_facts { /* each text may be NULL or "" */
     uint64_t self;    /* id of this node */
     const char *name;
-    bool has_namesake;                /* as in struct health_member */
-    const char *state, *reason;       /* as in `status` */
-    const char *disk_reason;          /* the part of `reason` that is about the disk, or NULL */
-    const char *two_clusters, *quota; /* sentences on these problems, which `reason` then omits */
+    bool has_duplicate_name;    /* as in struct health_member */
+    const char *state, *reason; /* as in `status` */
+    const char *disk_reason;    /* the part of `reason` that is about the disk, or NULL */
+    const char *two_clusters_text,
+        *quota_full_text; /* sentences on these problems, which `reason` then omits */
     bool leader_known;
     bool is_behind;       /* this node cannot apply what its leader sends, and `reason` says so */
     bool is_cut_off;      /* it hears its leader but has no link to it, and `reason` says so */
     bool awaits_election; /* a lost quorum has just returned, so no leader is to be expected yet */
     bool is_leadership_moving; /* the leadership is about to move, and `reason` says why */
-    uint64_t voters, need, reachable;
-    uint64_t unable; /* number of reachable voters that cannot write */
-    uint64_t low;    /* number of voters that can write only from their disk reserve */
+    uint64_t voters, quorum_size, reachable_voters;
+    uint64_t unwritable_voters; /* number of reachable voters that cannot write */
+    uint64_t low_disk_voters;   /* number of voters that can write only from their disk reserve */
     uint64_t
         tolerance_lost_to_links; /* tolerance lost to links that are missing or could not reconnect */
     const char *quorum_advice;   /* a sentence that replaces the standard advice, or NULL */
-    const char *services;        /* names of the services that need a leader: "billing, mail" */
-    uint32_t proving_ms;         /* how much longer a failed service's new instance has to run */
-    const char *disk;
+    const char *service_names;   /* names of the services that need a leader: "billing, mail" */
+    uint32_t probation_left_ms; /* how much longer a failed service's new instance has to run */
+    const char *disk_state;
     bool has_bad_files; /* as in struct health_member */
     uint64_t free_bytes, reserve_bytes;
     const struct health_member *members;
@@ -73,11 +74,11 @@ struct health_facts { /* each text may be NULL or "" */
 
 struct health {
     enum health_status status;
-    uint64_t tolerates;        /* number of voters that may fail */
-    size_t headline_size;      /* length of the line before the sentences on problems */
-    size_t remark_size;        /* length of the line's final remark on why the leadership moves */
-    bool has_starting_service; /* a service is still within its start time, and may yet fail */
-    uint32_t proving_ms;       /* as in the facts, if health depends only on that instance */
+    uint64_t tolerated_failures; /* number of voters that may fail */
+    size_t headline_size;        /* length of the line before the sentences on problems */
+    size_t handover_remark_size; /* length of the line's final remark on why the leadership moves */
+    bool has_starting_service;   /* a service is still within its start time, and may yet fail */
+    uint32_t probation_left_ms;  /* as in the facts, if health depends only on that instance */
 };
 
 /* Adds the problems of the cluster and of its members to `list`. */

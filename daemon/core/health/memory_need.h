@@ -12,9 +12,10 @@
 enum { MEMORY_DATA_MIN = 8 << 20 };
 
 struct memory_facts {
-    uint64_t data;        /* size of the data, as the quota counts it */
-    uint64_t host, group; /* the host's memory, and the limit of raftd's cgroup; 0 if unknown */
-    bool was_low;         /* the previous result */
+    uint64_t data_bytes; /* size of the data, as the quota counts it */
+    uint64_t host_memory_bytes,
+        cgroup_limit_bytes; /* the host's memory, and the limit of raftd's cgroup; 0 if unknown */
+    bool was_low;           /* the previous result */
 };
 
 /* Returns true if the peak memory use during a start or a snapshot comes close to a limit. In that

@@ -13,7 +13,7 @@
 #include "base/mono.h"
 #include "core/health/problem.h"
 
-enum past_rank { PAST_MINOR, PAST_WARNING, PAST_CRITICAL, PAST_RANKS };
+enum past_problem_class { PAST_MINOR, PAST_WARNING, PAST_CRITICAL, PAST_RANKS };
 
 enum {
     PAST_PROBLEMS_MAX = 64, /* slots for warnings, and as many for critical problems */
@@ -25,32 +25,33 @@ struct past_problem {
     enum problem_code code;
     enum problem_severity severity; /* the worst severity that it has had */
     bool is_minor;
-    bool is_consequence; /* it was a consequence of a lost quorum */
+    bool is_from_quorum_loss; /* it was a consequence of a lost quorum */
     uint32_t member;
     char *subject, *text; /* `text` is from the time when it reached that severity */
     struct cause *cause;  /* the first cause that was reported, or NULL */
     uint32_t cause_member;
-    uint64_t since_ms; /* wall clock */
-    uint64_t length_ms;
+    uint64_t began_at_ms; /* wall clock */
+    uint64_t duration_ms;
     bool has_ended;
-    bool is_end_unseen; /* this node was stopped or cut off, so it may have lasted longer */
-    bool was_open;      /* it still lasted when the previous process saved it */
+    bool is_end_unobserved;   /* this node was stopped or cut off, so it may have lasted longer */
+    bool was_ongoing_at_save; /* it still lasted when the previous process saved it */
     /* While the problem lasts: */
-    mono_ms seen_at;     /* the last scan that found it; `length_ms` is as of then */
-    uint64_t proving_ms; /* as of that scan */
-    uint64_t edited_ms;  /* `length_ms` at the last edit */
+    mono_ms last_seen_at;          /* the last scan that found it; `duration_ms` is as of then */
+    uint64_t probation_elapsed_ms; /* as of that scan */
+    uint64_t saved_duration_ms;    /* `duration_ms` at the last edit */
 };
 
 struct past_problems {
     struct past_problem *items; /* in the order in which they were recorded */
     uint32_t count, capacity;
-    uint64_t edits; /* grows when the history should be saved */
+    uint64_t edit_count; /* grows when the history should be saved */
     mono_ms scanned_at;
-    uint32_t distrusted_scans; /* scans still to be distrusted after a pause of this node */
+    uint32_t
+        scans_to_skip_after_pause; /* scans still to be distrusted after a pause of this node */
 };
 
 struct past_scan {
-    const struct problem_list *list;
+    const struct problem_list *current_problems;
     uint32_t self; /* the id of this node */
     mono_ms now;
     uint64_t wall_ms;
@@ -67,9 +68,9 @@ void past_problems_add_failure(struct past_problems *h, const struct problem *fa
                                uint64_t wall_ms, uint64_t same_ms, bool ignores_member);
 /* Marks the history as changed if any problem still lasts, so that its final duration is saved.
  * Call it before the last save. */
-void past_problems_stop(struct past_problems *h);
+void past_problems_before_stop(struct past_problems *h);
 void past_problems_done(struct past_problems *h);
-enum past_rank past_problem_rank(const struct past_problem *p);
+enum past_problem_class past_problem_rank(const struct past_problem *p);
 
 void past_problems_encode(const struct past_problems *h, struct buf *out);
 /* Decodes problems into an empty history, up to the first damaged record. A problem that still

@@ -17,14 +17,14 @@ PROBLEM_CODES(CHECK)
 
 #define ROW(symbol, word, kind, severity, delay_s, flags, meaning, advice)                         \
     {word, meaning, advice, SUBJECT_##kind, SEVERITY_##severity, 1000 * (delay_s), flags},
-const struct problem_row problem_table[PROBLEM_CODE_COUNT] = {PROBLEM_CODES(ROW)};
+const struct problem_definition problem_table[PROBLEM_CODE_COUNT] = {PROBLEM_CODES(ROW)};
 
 const char *problem_severity_word(enum problem_severity severity)
 {
     return severity == SEVERITY_CRITICAL ? "critical" : "warning";
 }
 
-const char *problem_kind_word(enum problem_kind kind)
+const char *problem_kind_word(enum problem_subject_kind kind)
 {
     static const char *const words[] = {[SUBJECT_CLUSTER] = "cluster",
                                         [SUBJECT_MEMBER] = "member",
@@ -36,41 +36,42 @@ const char *problem_kind_word(enum problem_kind kind)
     return words[kind];
 }
 
-enum problem_code problem_code_of(const void *word, size_t size)
+enum problem_code problem_code_from_word(const void *word, size_t size)
 {
     enum problem_code code = 0;
 
-    while (code < PROBLEM_CODE_COUNT && (strlen(problem_table[code].word) != size ||
-                                         memcmp(problem_table[code].word, word, size) != 0)) {
+    while (code < PROBLEM_CODE_COUNT && (strlen(problem_table[code].code_name) != size ||
+                                         memcmp(problem_table[code].code_name, word, size) != 0)) {
         code++;
     }
     return code;
 }
 
-struct cursor problem_subject(const char *name)
+struct cursor problem_subject_of_name(const char *name)
 {
     return cursor_over(name ? name : "", name ? strlen(name) : 0);
 }
 
 /* Returns the key for the start time of a problem. It hashes the code's word and not its number,
  * because members of different releases compare their keys. */
-uint64_t problem_key(enum problem_code code, struct cursor subject, uint32_t member)
+uint64_t problem_start_time_key(enum problem_code code, struct cursor subject, uint32_t member)
 {
-    const uint64_t key = hash64(member, problem_table[code].word, strlen(problem_table[code].word));
+    const uint64_t key =
+        hash64(member, problem_table[code].code_name, strlen(problem_table[code].code_name));
 
     return member || !subject.left ? key : hash64(key, subject.data, subject.left);
 }
 
 /* ---- Words ---- */
 
-struct problem_name problem_name(struct cursor subject)
+struct escaped_subject problem_escape_name(struct cursor subject)
 {
     enum { CHARACTER_MAX = 4 }; /* bytes */
-    struct problem_name name = {""};
+    struct escaped_subject name = {""};
 
     for (size_t used = 0; subject.left && used + CHARACTER_MAX < sizeof name.text;) {
         const uint8_t *next = subject.data;
-        const size_t size = *next < 0x80 ? 1 : utf8_sequence(next, subject.left);
+        const size_t size = *next < 0x80 ? 1 : utf8_sequence_length(next, subject.left);
         const bool is_plain = size && *next != '%' && !utf8_is_control(utf8_decode(next, size));
 
         if (is_plain) {
@@ -88,7 +89,7 @@ struct problem_name problem_name(struct cursor subject)
  * string. */
 static void copy_text(char *to, size_t size, struct buf *from)
 {
-    const size_t used = utf8_cut(buf_str(from), size - 1);
+    const size_t used = utf8_truncated_size(buf_str(from), size - 1);
 
     memcpy(to, from->data, used);
     to[used] = 0;
@@ -100,12 +101,13 @@ static void put_subject(const struct problem_draft *about, bool is_operand, stru
 {
     if (!about || !about->subject.left) {
         buf_put_str(out, "NAME");
-    } else if (!about->has_namesake) {
+    } else if (!about->has_duplicate_name) {
         buf_put_str(out, shell_quote(about->subject, is_operand ? "-- " : "").text);
     } else if (is_operand) {
         buf_printf(out, "%" PRIu32, about->member);
     } else {
-        buf_put_str(out, human_node_text(about->member, problem_name(about->subject).text).text);
+        buf_put_str(
+            out, human_name_with_id(about->member, problem_escape_name(about->subject).text).text);
     }
 }
 
@@ -145,14 +147,14 @@ static void set_advice(struct problem *p, const char *pattern, const struct prob
 static void set_texts(struct problem *p, const struct problem_draft *draft, bool is_hidden,
                       struct buf *text)
 {
-    const struct problem_row *row = &problem_table[p->code];
+    const struct problem_definition *row = &problem_table[p->code];
 
     if (is_hidden) {
         text->size = 0;
         buf_printf(text, "%c%.*s", row->meaning[0] | 0x20, (int)strlen(row->meaning) - 2,
                    row->meaning + 1);
     } else if (draft->subject.left || !draft->member) {
-        memcpy(p->subject, problem_name(draft->subject).text, sizeof p->subject);
+        memcpy(p->subject, problem_escape_name(draft->subject).text, sizeof p->subject);
     } else {
         (void)snprintf(p->subject, sizeof p->subject, "%" PRIu32, draft->member);
     }
@@ -163,23 +165,24 @@ static void set_texts(struct problem *p, const struct problem_draft *draft, bool
     copy_text(p->text, sizeof p->text, text);
     struct problem_draft about = *draft;
     about.subject =
-        draft->subject.left && !is_hidden ? draft->subject : problem_subject(p->subject);
+        draft->subject.left && !is_hidden ? draft->subject : problem_subject_of_name(p->subject);
     set_advice(p, draft->advice && !is_hidden ? draft->advice : row->advice, &about);
 }
 
 /* ---- The list ---- */
 
 /* Returns the sort key of a problem. The list has the highest first. */
-static unsigned badness(const struct problem *p)
+static unsigned severity_sort_key(const struct problem *p)
 {
-    return 4U * p->severity + 2U * !!(problem_table[p->code].flags & PROBLEM_IS_HEAD) + p->degrades;
+    return 4U * p->severity + 2U * !!(problem_table[p->code].flags & PROBLEM_IS_HEAD) +
+           p->degrades_cluster;
 }
 
 /* Returns the priority of a problem for staying in a full list. Minor problems rank lowest, so that
  * an unprivileged local user cannot push out another problem. */
-static unsigned importance(const struct problem *p)
+static unsigned retention_priority(const struct problem *p)
 {
-    return 8U * !p->is_minor + badness(p);
+    return 8U * !p->is_minor + severity_sort_key(p);
 }
 
 static bool follows_from_interrupted_snapshot(enum problem_code code)
@@ -188,7 +191,7 @@ static bool follows_from_interrupted_snapshot(enum problem_code code)
            code == PROBLEM_VOTER_UNSTEADY;
 }
 
-void problem_list_advise_by_cause(struct problem_list *list)
+void problem_list_blame_snapshot(struct problem_list *list)
 {
     PROBLEM_EACH (cause, list) {
         for (struct problem *p = list->items; p < list->items + list->count; p++) {
@@ -202,8 +205,8 @@ void problem_list_advise_by_cause(struct problem_list *list)
 
 void problem_list_clear(struct problem_list *list)
 {
-    list->count = list->left_out = 0;
-    list->degrades = false;
+    list->count = list->omitted_count = 0;
+    list->degrades_cluster = false;
     list->context = (struct problem_context){0};
     if (list->overflow) {
         list->overflow->count = 0;
@@ -213,12 +216,12 @@ void problem_list_clear(struct problem_list *list)
 
 /* Copies a problem that the list leaves out to the overflow. Returns the copy, or NULL if there is
  * no space for it. */
-static struct problem *leave_out(struct problem_list *list, const struct problem *p)
+static struct problem *move_to_overflow(struct problem_list *list, const struct problem *p)
 {
     struct problem_overflow *overflow = list->overflow;
     uint32_t same_code = 0;
 
-    list->left_out++;
+    list->omitted_count++;
     if (!overflow) {
         return NULL;
     }
@@ -235,17 +238,17 @@ static struct problem *leave_out(struct problem_list *list, const struct problem
 
 /* Makes space for `p` in a full list by leaving out the least important problem. Returns false if
  * each listed problem is at least as important as `p`. */
-static bool make_room(struct problem_list *list, const struct problem *p)
+static bool evict_less_important(struct problem_list *list, const struct problem *p)
 {
     struct problem *least = list->items;
 
     for (struct problem *other = least; other < list->items + list->count; other++) {
-        least = importance(other) <= importance(least) ? other : least;
+        least = retention_priority(other) <= retention_priority(least) ? other : least;
     }
-    if (importance(least) >= importance(p)) {
+    if (retention_priority(least) >= retention_priority(p)) {
         return false;
     }
-    (void)leave_out(list, least);
+    (void)move_to_overflow(list, least);
     list->count--;
     memmove(least, least + 1, (size_t)(list->items + list->count - least) * sizeof *least);
     return true;
@@ -253,61 +256,64 @@ static bool make_room(struct problem_list *list, const struct problem *p)
 
 /* Inserts a problem into the sorted list, or else into its overflow. Returns the stored copy, or
  * NULL if both are full. */
-static struct problem *insert(struct problem_list *list, const struct problem *p)
+static struct problem *insert_problem(struct problem_list *list, const struct problem *p)
 {
-    if (list->count == PROBLEMS_MAX && !make_room(list, p)) {
-        return leave_out(list, p);
+    if (list->count == PROBLEMS_MAX && !evict_less_important(list, p)) {
+        return move_to_overflow(list, p);
     }
     uint32_t at = list->count++;
-    for (; at > 0 && badness(&list->items[at - 1]) < badness(p); at--) {
+    for (; at > 0 && severity_sort_key(&list->items[at - 1]) < severity_sort_key(p); at--) {
         list->items[at] = list->items[at - 1];
     }
     list->items[at] = *p;
     return &list->items[at];
 }
 
-static uint64_t key_of(const struct problem_draft *draft)
+static uint64_t start_time_key(const struct problem_draft *draft)
 {
-    return problem_key(draft->code, draft->subject, draft->member);
+    return problem_start_time_key(draft->code, draft->subject, draft->member);
 }
 
-static uint64_t age_of(const struct problem_list *list, const struct problem_draft *draft)
+static uint64_t record_and_get_age(const struct problem_list *list,
+                                   const struct problem_draft *draft)
 {
-    if (draft->has_own_times || !list->start_times) {
+    if (draft->is_age_final || !list->start_times) {
         return draft->age_ms;
     }
-    return start_times_record(list->start_times, key_of(draft), draft->age_ms,
+    return start_times_record(list->start_times, start_time_key(draft), draft->age_ms,
                               problem_table[draft->code].flags & PROBLEM_LOCAL);
 }
 
 /* Returns true if the current maintenance has caused the problem. Such a problem gets no start
  * time, so its delay begins only when the maintenance has ended. */
-static bool is_planned(const struct problem_list *list, const struct problem_draft *draft)
+static bool is_caused_by_maintenance(const struct problem_list *list,
+                                     const struct problem_draft *draft)
 {
     enum { SLACK_MS = 1000 }; /* the scan that finds the maintenance may come after the drain */
-    const struct problem_row *row = &problem_table[draft->code];
+    const struct problem_definition *row = &problem_table[draft->code];
     const struct problem_context *context = &list->context;
     uint64_t known_ms = 0;
 
-    if (!context->maintained || !(row->flags & PROBLEM_PLANNED) || draft->has_own_times ||
-        (row->kind == SUBJECT_MEMBER && draft->member != context->maintained &&
-         draft->other_member != context->maintained)) {
+    if (!context->member_in_maintenance || !(row->flags & PROBLEM_PLANNED) || draft->is_age_final ||
+        (row->subject_kind == SUBJECT_MEMBER && draft->member != context->member_in_maintenance &&
+         draft->link_peer != context->member_in_maintenance)) {
         return false;
     }
     if (list->start_times) {
-        (void)start_times_find(list->start_times, key_of(draft), &known_ms);
+        (void)start_times_find(list->start_times, start_time_key(draft), &known_ms);
     }
-    return max_u64(known_ms, draft->age_ms) <= context->maintenance_ms + SLACK_MS;
+    return max_u64(known_ms, draft->age_ms) <= context->maintenance_age_ms + SLACK_MS;
 }
 
 /* Fills in a problem from its draft, except for the texts. Returns false if the problem is too
  * young to be listed. */
-static bool evaluate(const struct problem_list *list, const struct problem_draft *draft,
-                     struct problem *out)
+static bool build_problem_if_due(const struct problem_list *list, const struct problem_draft *draft,
+                                 struct problem *out)
 {
-    const struct problem_row *row = &problem_table[draft->code];
-    const uint64_t age_ms = age_of(list, draft);
-    const bool is_due = (draft->has_own_times ? draft->lasted_ms : age_ms) >= row->delay_ms;
+    const struct problem_definition *row = &problem_table[draft->code];
+    const uint64_t age_ms = record_and_get_age(list, draft);
+    const bool is_due =
+        (draft->is_age_final ? draft->counted_duration_ms : age_ms) >= row->delay_ms;
     const bool has_lasted = is_due && !(draft->has_never_run && list->context.is_new_cluster);
     const bool is_consequence = draft->follows_quorum_loss && list->context.has_regained_quorum;
 
@@ -320,33 +326,34 @@ static bool evaluate(const struct problem_list *list, const struct problem_draft
                                                                              : SEVERITY_WARNING,
         .member = draft->member,
         .age_ms = age_ms,
-        .proving_ms = draft->proving_ms,
-        .has_lasted = has_lasted || is_consequence,
-        .degrades = draft->degrades || (row->flags & PROBLEM_DEGRADES && !draft->is_only_warning),
+        .probation_elapsed_ms = draft->probation_elapsed_ms,
+        .is_past_delay = has_lasted || is_consequence,
+        .degrades_cluster =
+            draft->degrades_cluster || (row->flags & PROBLEM_DEGRADES && !draft->is_only_warning),
         .is_minor = draft->is_minor,
-        .is_consequence = is_consequence};
-    out->degrades |= out->severity == SEVERITY_CRITICAL;
+        .is_from_quorum_loss = is_consequence};
+    out->degrades_cluster |= out->severity == SEVERITY_CRITICAL;
     return true;
 }
 
 void problem_add(struct problem_list *list, const struct problem_draft *draft, const char *format,
                  ...)
 {
-    const enum problem_kind kind = problem_table[draft->code].kind;
+    const enum problem_subject_kind kind = problem_table[draft->code].subject_kind;
     struct buf text = BUF_INIT;
     struct problem found;
     va_list args;
 
-    if (is_planned(list, draft) || !evaluate(list, draft, &found)) {
+    if (is_caused_by_maintenance(list, draft) || !build_problem_if_due(list, draft, &found)) {
         return;
     }
-    list->degrades |= found.degrades;
-    struct problem *p = insert(list, &found);
+    list->degrades_cluster |= found.degrades_cluster;
+    struct problem *p = insert_problem(list, &found);
     if (p) {
         va_start(args, format);
         buf_vprintf(&text, format, args);
         va_end(args);
-        set_texts(p, draft, list->hides_locks && (kind == SUBJECT_LOCK || kind == SUBJECT_JOB),
+        set_texts(p, draft, list->hides_lock_names && (kind == SUBJECT_LOCK || kind == SUBJECT_JOB),
                   &text);
         buf_done(&text);
     }

@@ -16,13 +16,13 @@ enum problem_code { PROBLEM_CODES(PROBLEM_SYMBOL) PROBLEM_CODE_COUNT };
 
 enum problem_severity { SEVERITY_WARNING, SEVERITY_CRITICAL };
 
-enum problem_kind { /* what a problem is about */
-                    SUBJECT_CLUSTER,
-                    SUBJECT_MEMBER,
-                    SUBJECT_APPLICATION,
-                    SUBJECT_LOCK,
-                    SUBJECT_JOB,
-                    SUBJECT_SITE,
+enum problem_subject_kind { /* what a problem is about */
+                            SUBJECT_CLUSTER,
+                            SUBJECT_MEMBER,
+                            SUBJECT_APPLICATION,
+                            SUBJECT_LOCK,
+                            SUBJECT_JOB,
+                            SUBJECT_SITE,
 };
 
 enum {
@@ -39,19 +39,19 @@ enum {
     PROBLEM_HEADLINE = PROBLEM_IS_HEAD | PROBLEM_LOCAL | PROBLEM_DEGRADES,
 };
 
-struct problem_row {
-    const char *word, *meaning, *advice;
-    enum problem_kind kind;
+struct problem_definition {
+    const char *code_name, *meaning, *advice;
+    enum problem_subject_kind subject_kind;
     enum problem_severity severity;
     uint32_t delay_ms;
     unsigned flags;
 };
-extern const struct problem_row problem_table[PROBLEM_CODE_COUNT];
+extern const struct problem_definition problem_table[PROBLEM_CODE_COUNT];
 
 const char *problem_severity_word(enum problem_severity severity);
-const char *problem_kind_word(enum problem_kind kind);
+const char *problem_kind_word(enum problem_subject_kind kind);
 /* Returns the problem code with this word, or PROBLEM_CODE_COUNT if there is none. */
-enum problem_code problem_code_of(const void *word, size_t size);
+enum problem_code problem_code_from_word(const void *word, size_t size);
 
 enum {
     PROBLEMS_MAX = 32,
@@ -67,11 +67,12 @@ struct problem {
     enum problem_severity severity;
     uint32_t member; /* the subject, if its kind is SUBJECT_MEMBER; else 0 */
     uint64_t age_ms;
-    uint32_t proving_ms; /* how long a new instance has run that does not count as up yet */
-    bool has_lasted;     /* its delay is over */
-    bool degrades;       /* it makes the cluster degraded */
-    bool is_minor;       /* any local user could have caused it */
-    bool is_consequence; /* caused by a lost quorum, which is listed as the critical problem */
+    uint32_t
+        probation_elapsed_ms; /* how long a new instance has run that does not count as up yet */
+    bool is_past_delay;       /* its delay is over */
+    bool degrades_cluster;    /* it makes the cluster degraded */
+    bool is_minor;            /* any local user could have caused it */
+    bool is_from_quorum_loss; /* caused by a lost quorum, which is listed as the critical problem */
     /* A name, in which %XX stands for %, a control character or a byte that is not UTF-8. It is ""
      * if the subject is the cluster, or is hidden. */
     char subject[PROBLEM_SUBJECT_SIZE];
@@ -91,9 +92,9 @@ static_assert(PROBLEM_CODE_COUNT <= 64, "each code has a bit");
 
 /* The circumstances that explain some problems. All zeros means that there are none. */
 struct problem_context {
-    uint32_t maintained;      /* the member that is in maintenance; 0 if none */
-    uint64_t maintenance_ms;  /* the age of that maintenance */
-    bool is_new_cluster;      /* its services are still being set up */
+    uint32_t member_in_maintenance; /* the member that is in maintenance; 0 if none */
+    uint64_t maintenance_age_ms;    /* the age of that maintenance */
+    bool is_new_cluster;            /* its services are still being set up */
     bool has_regained_quorum; /* the quorum returned so recently that services are still starting */
 };
 
@@ -101,12 +102,13 @@ struct problem_list {
     /* The caller sets these, and calls problem_list_clear(): */
     struct problem_overflow *overflow; /* may be NULL */
     struct start_times *start_times;   /* if NULL, each problem is as old as its draft says */
-    bool hides_locks;                  /* hide the names of locks and jobs */
-    bool is_partial; /* there is no leader's report, so services and findings are missing */
+    bool hides_lock_names;             /* hide the names of locks and jobs */
+    bool
+        lacks_leader_report; /* there is no leader's report, so services and findings are missing */
 
     struct problem_context context;
-    uint32_t count, left_out;
-    bool degrades; /* some problem degrades the cluster, even if it was left out */
+    uint32_t count, omitted_count;
+    bool degrades_cluster; /* some problem degrades the cluster, even if it was left out */
     struct problem items[PROBLEMS_MAX]; /* the worst first */
 };
 
@@ -117,13 +119,13 @@ struct problem_draft {
     enum problem_code code;
     struct cursor subject; /* a name. A member without one is shown by its id */
     uint32_t member;
-    bool has_namesake;  /* another member has that name, so the advice gives the id */
-    uint64_t age_ms;    /* set if the problem is known to be older than this scan */
-    bool has_own_times; /* `age_ms` is final, and `lasted_ms` is compared with the delay */
-    uint64_t lasted_ms;
-    uint32_t proving_ms;
+    bool has_duplicate_name; /* another member has that name, so the advice gives the id */
+    uint64_t age_ms;         /* set if the problem is known to be older than this scan */
+    bool is_age_final; /* `age_ms` is final, and `counted_duration_ms` is compared with the delay */
+    uint64_t counted_duration_ms;
+    uint32_t probation_elapsed_ms;
     bool is_minor;
-    bool degrades; /* degrades the cluster after its delay, whatever the table says */
+    bool degrades_cluster; /* degrades the cluster after its delay, whatever the table says */
     bool
         /* the service stopped for lack of a leader, and has not failed since */
         follows_quorum_loss;
@@ -131,14 +133,14 @@ struct problem_draft {
     bool is_only_warning;      /* it never becomes critical, and does not degrade the cluster */
     const struct cause *cause; /* NULL if unknown. The problem's text must not contain its output */
     uint32_t cause_member;
-    uint32_t other_member; /* the far end, if the problem is about one link; else 0 */
-    const char *advice;    /* NULL for the advice from the table */
+    uint32_t link_peer; /* the far end, if the problem is about one link; else 0 */
+    const char *advice; /* NULL for the advice from the table */
 };
 
 /* Returns a name as the subject of a problem. NULL gives an empty subject. */
-struct cursor problem_subject(const char *name);
+struct cursor problem_subject_of_name(const char *name);
 /* Returns the key under which the start time of a problem is recorded. */
-uint64_t problem_key(enum problem_code code, struct cursor subject, uint32_t member);
+uint64_t problem_start_time_key(enum problem_code code, struct cursor subject, uint32_t member);
 
 /* Empties the list, its overflow and its context for the next scan. */
 void problem_list_clear(struct problem_list *list);
@@ -149,15 +151,15 @@ void problem_add(struct problem_list *list, const struct problem_draft *draft, c
 /* Gives the advice of snapshot_interrupted to the other problems of the same member that follow
  * from it. A member that dies during each snapshot is also silent, behind and unsteady, and the
  * advice for those problems blames the network or the disk. */
-void problem_list_advise_by_cause(struct problem_list *list);
+void problem_list_blame_snapshot(struct problem_list *list);
 /* Appends the advice `pattern`, with each placeholder replaced by the subject of `about`, quoted
  * for a shell. If `about` is NULL or has no subject, each placeholder becomes NAME. */
 void problem_put_advice(const char *pattern, const struct problem_draft *about, struct buf *out);
 /* A subject in the escaped form in which problem_add() stores it, for use in the text of a
  * problem. */
-struct problem_name {
+struct escaped_subject {
     char text[PROBLEM_SUBJECT_SIZE];
 };
-struct problem_name problem_name(struct cursor subject);
+struct escaped_subject problem_escape_name(struct cursor subject);
 
 #endif

@@ -23,7 +23,7 @@ void records_end(struct buf *out, size_t at)
     buf_put_u32(out, crc32c(FORMAT, out->data + at, out->size - at));
 }
 
-void records_close(struct buf *out)
+void records_end_series(struct buf *out)
 {
     records_end(out, records_begin(out));
 }
@@ -41,15 +41,15 @@ bool records_next(struct cursor *in, struct cursor *record)
 
     *record = cursor_over(cursor_bytes(in, size), size);
     const uint32_t stored = cursor_u32(in);
-    in->bad = in->bad || stored != crc32c(FORMAT, start, sizeof(uint16_t) + size);
-    return !in->bad && size > 0;
+    in->has_overrun = in->has_overrun || stored != crc32c(FORMAT, start, sizeof(uint16_t) + size);
+    return !in->has_overrun && size > 0;
 }
 
-void records_take_text(struct cursor *record, char *text, size_t size)
+void records_read_text(struct cursor *record, char *text, size_t size)
 {
     const size_t stored = cursor_u16(record);
     const uint8_t *bytes = cursor_bytes(record, stored);
-    const size_t taken = record->bad ? 0 : min_u64(stored, size - 1);
+    const size_t taken = record->has_overrun ? 0 : min_u64(stored, size - 1);
 
     if (taken) {
         memcpy(text, bytes, taken);

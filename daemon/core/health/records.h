@@ -14,7 +14,7 @@
 size_t records_begin(struct buf *out);
 void records_end(struct buf *out, size_t at);
 /* Appends the empty record that ends a series. Call it after the last record. */
-void records_close(struct buf *out);
+void records_end_series(struct buf *out);
 /* Appends a text of up to 65535 bytes to a record, preceded by its length. */
 void records_put_text(struct buf *out, const char *text);
 
@@ -22,6 +22,6 @@ void records_put_text(struct buf *out, const char *text);
  * is damaged. */
 bool records_next(struct cursor *in, struct cursor *record);
 /* Reads a text from a record into `text`, truncated to fit `size` bytes with its terminator. */
-void records_take_text(struct cursor *record, char *text, size_t size);
+void records_read_text(struct cursor *record, char *text, size_t size);
 
 #endif

@@ -75,10 +75,10 @@ static const uint8_t transitions[EVENTS][SERVICE_STATES] = {
 
 static const struct {
     const char *word;
-    bool is_idle;   /* no client expects an answer, so a later outage begins anew */
+    bool is_intentionally_off;   /* no client expects an answer, so a later outage begins anew */
     bool is_outage; /* the time in this state counts towards the critical problem */
 } states[SERVICE_STATES] = {
-    [RET] = {.word = "retired", .is_idle = true},
+    [RET] = {.word = "retired", .is_intentionally_off = true},
     [UP_] = {.word = "up"},
     [STP] = {.word = "stopping"},
     [STA] = {.word = "starting"},
@@ -87,25 +87,26 @@ static const struct {
     [DWN] = {.word = "down", .is_outage = true},
     [PRV] = {.word = "proving", .is_outage = true},
     [UNC] = {.word = "unconfirmed"},
-    [OFF] = {.word = "stopped", .is_idle = true},
-    [PAU] = {.word = "paused", .is_idle = true},
+    [OFF] = {.word = "stopped", .is_intentionally_off = true},
+    [PAU] = {.word = "paused", .is_intentionally_off = true},
 };
 /* clang-format on */
 
-static service_time ago(service_time now, uint64_t age_ms)
+static service_time time_from_age(service_time now, uint64_t age_ms)
 {
     return now - (service_time)min_u64(age_ms, UINT64_C(1) << 41);
 }
 
-static void set_earliest(struct service_status *s, enum service_clock clock, service_time at)
+static void set_timestamp_if_earlier(struct service_status *s, enum service_timestamp_kind clock,
+                                     service_time at)
 {
     s->at[clock] = at < s->at[clock] ? at : s->at[clock];
 }
 
 /* Applies an event that began at `since` to the service's state machine, and sets the clocks of the
  * new state. */
-static void step(struct service_status *s, enum service_event event, service_time since,
-                 service_time now)
+static void apply_event(struct service_status *s, enum service_event event, service_time since,
+                        service_time now)
 {
     const enum service_state from = s->state, to = transitions[event][from];
 
@@ -113,21 +114,22 @@ static void step(struct service_status *s, enum service_event event, service_tim
         s->state = to;
         s->at[SERVICE_ENTERED] = now;
     }
-    if (to == UP_ || (states[to].is_idle && to != from) || (from == PRV && to == STA)) {
+    if (to == UP_ || (states[to].is_intentionally_off && to != from) ||
+        (from == PRV && to == STA)) {
         s->at[SERVICE_WENT_DOWN] = SERVICE_NEVER;
         s->lost_quorum = false;
     }
-    if (to != UP_ && !states[to].is_idle) {
-        set_earliest(s, SERVICE_WENT_DOWN, since);
+    if (to != UP_ && !states[to].is_intentionally_off) {
+        set_timestamp_if_earlier(s, SERVICE_WENT_DOWN, since);
     }
     if (!states[to].is_outage) {
         s->at[SERVICE_COUNTS] = SERVICE_NEVER;
     } else if (from == UNC && to == DWN) {
-        set_earliest(s, SERVICE_COUNTS,
-                     s->at[SERVICE_UNCONFIRMED_SINCE] < since ? s->at[SERVICE_UNCONFIRMED_SINCE]
-                                                              : since);
+        set_timestamp_if_earlier(
+            s, SERVICE_COUNTS,
+            s->at[SERVICE_UNCONFIRMED_SINCE] < since ? s->at[SERVICE_UNCONFIRMED_SINCE] : since);
     } else if (!states[from].is_outage || to == DWN) {
-        set_earliest(s, SERVICE_COUNTS, since);
+        set_timestamp_if_earlier(s, SERVICE_COUNTS, since);
     }
 }
 
@@ -135,7 +137,7 @@ struct service_status service_new(uint64_t key, service_time now)
 {
     struct service_status s = {.key = key};
 
-    for (enum service_clock clock = 0; clock < SERVICE_CLOCKS; clock++) {
+    for (enum service_timestamp_kind clock = 0; clock < SERVICE_CLOCKS; clock++) {
         s.at[clock] = clock == SERVICE_ENTERED ? now : SERVICE_NEVER;
     }
     return s;
@@ -145,7 +147,7 @@ struct service_status service_new(uint64_t key, service_time now)
 
 /* Returns the failed-start entry of `member`, or a free entry if `member` is 0. Returns NULL if
  * there is none. */
-static struct service_failed_start *failed_start_of(struct service_status *s, uint32_t member)
+static struct service_failed_start *find_failed_start(struct service_status *s, uint32_t member)
 {
     for (uint32_t i = 0; i < SERVICE_STANDBYS_MAX; i++) {
         if (s->failed_starts[i].member == member) {
@@ -157,9 +159,9 @@ static struct service_failed_start *failed_start_of(struct service_status *s, ui
 
 static void set_failed_start(struct service_status *s, uint32_t member, bool has_failed)
 {
-    struct service_failed_start *entry = failed_start_of(s, member);
+    struct service_failed_start *entry = find_failed_start(s, member);
 
-    entry = entry ? entry : failed_start_of(s, 0);
+    entry = entry ? entry : find_failed_start(s, 0);
     if (entry && member) {
         *entry = (struct service_failed_start){.member = has_failed ? member : 0};
     }
@@ -178,19 +180,19 @@ void service_add_standby(struct service_observation *o, struct service_standby s
  * first instance that waits after a failure was restarted by its unit, which repairs nothing. A
  * waiting instance does not run the program, so if it is replaced in turn, an operator has acted
  * and the failure is cleared. */
-static void take_standbys(struct service_record *r, const struct service_observation *o)
+static void update_standbys(struct service_record *r, const struct service_observation *o)
 {
     r->standbys_count = o->standbys_count;
     for (uint32_t i = 0; i < o->standbys_count; i++) {
         struct service_standby standby = o->standbys[i];
         struct service_failed_start *start =
-            standby.member ? failed_start_of(&r->status, standby.member) : nullptr;
+            standby.member ? find_failed_start(&r->status, standby.member) : nullptr;
 
-        if (start &&
-            (standby.is_repaired || (start->instance && start->instance != standby.instance))) {
+        if (start && (standby.is_repaired || (start->waiting_instance_id &&
+                                              start->waiting_instance_id != standby.instance_id))) {
             *start = (struct service_failed_start){};
         } else if (start) {
-            start->instance = standby.instance;
+            start->waiting_instance_id = standby.instance_id;
             standby.has_failed = true;
         }
         r->standbys[i] = standby;
@@ -199,8 +201,8 @@ static void take_standbys(struct service_record *r, const struct service_observa
 
 /* ---- What has happened ---- */
 
-static bool is_counted(const struct service_status *s, const struct service_end *end,
-                       service_time at)
+static bool is_end_already_counted(const struct service_status *s, const struct service_end *end,
+                                   service_time at)
 {
     if (end->serial) {
         return end->serial <= s->end_serial;
@@ -213,9 +215,9 @@ static bool is_counted(const struct service_status *s, const struct service_end 
  * second failed start on one member shows that a unit keeps restarting the service. */
 static void count_failure(struct service_status *s, uint32_t member, bool was_up, service_time at)
 {
-    const uint64_t gap_ms = min_u64(service_age_ms(s, SERVICE_FAILED, at), UINT32_MAX);
+    const uint64_t gap_ms = min_u64(service_ms_since_event(s, SERVICE_FAILED, at), UINT32_MAX);
 
-    if (s->retry_ms || (s->failures && member && failed_start_of(s, member))) {
+    if (s->retry_ms || (s->failures && member && find_failed_start(s, member))) {
         s->retry_ms = max_u32(s->retry_ms, (uint32_t)gap_ms);
     }
     s->failures += s->failures < UINT32_MAX;
@@ -228,8 +230,8 @@ static void count_failure(struct service_status *s, uint32_t member, bool was_up
  * something keeps restarting the service. */
 static bool is_failure(const struct service_status *s, const struct service_end *end, bool was_up)
 {
-    return end->how == SERVICE_END_FAILED || (end->how == SERVICE_END_EXITED && !was_up) ||
-           (end->how == SERVICE_END_STOPPED && s->aborts > max_u32(end->hosts, 2));
+    return end->kind == SERVICE_END_FAILED || (end->kind == SERVICE_END_EXITED && !was_up) ||
+           (end->kind == SERVICE_END_STOPPED && s->aborts > max_u32(end->host_count, 2));
 }
 
 void service_record_end(struct service_status *s, const struct service_end *end, service_time now)
@@ -238,35 +240,37 @@ void service_record_end(struct service_status *s, const struct service_end *end,
                                                 [SERVICE_END_STOPPED] = ENDED,
                                                 [SERVICE_END_ORDERED] = ORDERED,
                                                 [SERVICE_END_OWN_MOVE] = OWN_MOVE};
-    const service_time at = ago(now, end->age_ms);
+    const service_time at = time_from_age(now, end->age_ms);
     const bool was_up = s->has_started && (!end->member || end->member == s->member);
 
-    if (is_counted(s, end, at)) {
+    if (is_end_already_counted(s, end, at)) {
         return;
     }
     s->end_serial = max_u64(s->end_serial, end->serial);
     s->at[SERVICE_ENDED] = at;
     s->at[SERVICE_LEFT] = s->at[SERVICE_HEARD] = SERVICE_NEVER;
     s->has_started = false;
-    s->aborts += end->how == SERVICE_END_STOPPED && !was_up;
+    s->aborts += end->kind == SERVICE_END_STOPPED && !was_up;
     if (is_failure(s, end, was_up)) {
         count_failure(s, end->member, was_up, at);
-        step(s, FAILED, ago(at, end->failing_ms), now);
+        apply_event(s, FAILED, time_from_age(at, end->failing_before_end_ms), now);
         s->lost_quorum &= !end->member;
     } else if (s->state == UNC && s->lost_quorum) {
-        step(s, ELECTION, at, now); /* a holder that gives up releases its lock as after a stop */
+        apply_event(s, ELECTION, at,
+                    now); /* a holder that gives up releases its lock as after a stop */
     } else {
         s->failures = s->retry_ms = 0;
-        step(s, events[end->how], at, now);
+        apply_event(s, events[end->kind], at, now);
     }
 }
 
 void service_record_cause(struct service_record *r, const struct cause *cause, uint32_t member,
                           uint64_t age_ms, service_time now)
 {
-    const service_time at = ago(now, age_ms);
+    const service_time at = time_from_age(now, age_ms);
 
-    if (cause_is_failure(cause) && (!r->last_failure.cause.code || at >= r->last_failure.at)) {
+    if (cause_is_failure(cause) &&
+        (!r->last_failure.cause.code || at >= r->last_failure.failed_at)) {
         r->last_failure = (struct service_failure){*cause, member, at};
     }
 }
@@ -277,9 +281,9 @@ static bool awaits_first_start(const struct service_status *s)
     return s->state == MIS && !s->has_run;
 }
 
-void service_record_own_move(struct service_status *s, service_time now)
+void service_record_auto_move(struct service_status *s, service_time now)
 {
-    step(s, OWN_MOVE, now, now);
+    apply_event(s, OWN_MOVE, now, now);
 }
 
 void service_record_election(struct service_status *s, uint64_t leaderless_ms, service_time now)
@@ -287,80 +291,84 @@ void service_record_election(struct service_status *s, uint64_t leaderless_ms, s
     const bool had_failed = s->state == DWN;
 
     if (!awaits_first_start(s)) {
-        step(s, ELECTION, ago(now, leaderless_ms), now);
+        apply_event(s, ELECTION, time_from_age(now, leaderless_ms), now);
     }
     s->lost_quorum |= s->state == DWN && !had_failed;
 }
 
-void service_record_unconfirmed(struct service_status *s, uint64_t leaderless_ms, service_time now)
+void service_mark_unconfirmed(struct service_status *s, uint64_t leaderless_ms, service_time now)
 {
     const bool may_have_run = s->state == RET || s->state == PRV;
 
-    set_earliest(s, SERVICE_UNCONFIRMED_SINCE, ago(now, leaderless_ms));
-    if (!states[s->state].is_idle) {
-        step(s, UNHEARD, s->at[SERVICE_UNCONFIRMED_SINCE], now);
+    set_timestamp_if_earlier(s, SERVICE_UNCONFIRMED_SINCE, time_from_age(now, leaderless_ms));
+    if (!states[s->state].is_intentionally_off) {
+        apply_event(s, UNHEARD, s->at[SERVICE_UNCONFIRMED_SINCE], now);
     }
     s->lost_quorum |= (s->state == UNC || may_have_run) && leaderless_ms > SERVICE_SETTLE_MS;
 }
 
-void service_record_outage(struct service_status *s, uint64_t down_ms, service_time now)
+void service_resume_outage(struct service_status *s, uint64_t down_ms, service_time now)
 {
-    step(s, FAILED, ago(now, down_ms), now);
+    apply_event(s, FAILED, time_from_age(now, down_ms), now);
 }
 
 /* ---- What is true now ---- */
 
 /* Returns true if the instance has run for long enough to count as up. A planned move does not
  * restart that time. */
-static bool has_lasted(const struct service_status *s, const struct service_observation *o,
-                       service_time now)
+static bool has_run_long_enough(const struct service_status *s, const struct service_observation *o,
+                                service_time now)
 {
-    const uint64_t running_ms =
-        max_u64(o->running_ms, s->state == PRV ? service_age_ms(s, SERVICE_RESUMED, now) : 0);
+    const uint64_t running_ms = max_u64(
+        o->running_ms, s->state == PRV ? service_ms_since_event(s, SERVICE_RESUMED, now) : 0);
     const bool needs_proof = s->failures > 1 && states[s->state].is_outage;
 
-    return running_ms >= max_u64(o->settle_ms, needs_proof ? SERVICE_PROOF_MS : 0);
+    return running_ms >= max_u64(o->min_uptime_ms, needs_proof ? SERVICE_PROOF_MS : 0);
 }
 
 /* Returns true if an instance has been starting for longer than it is allowed. For an instance that
  * is restarted in place, the time counts from that restart. */
-static bool has_used_allowance(const struct service_status *s, const struct service_observation *o,
-                               service_time now)
+static bool has_start_timed_out(const struct service_status *s, const struct service_observation *o,
+                                service_time now)
 {
-    const uint64_t starting_ms = min_u64(o->running_ms, service_age_ms(s, SERVICE_WENT_DOWN, now));
+    const uint64_t starting_ms =
+        min_u64(o->running_ms, service_ms_since_event(s, SERVICE_WENT_DOWN, now));
 
-    return starting_ms > (o->start_ms ? o->start_ms : SERVICE_START_MS);
+    return starting_ms > (o->start_timeout_ms ? o->start_timeout_ms : SERVICE_START_MS);
 }
 
 /* Returns true if the service keeps failing, and its unit is probably waiting to start it again. */
 static bool awaits_retry(const struct service_status *s, service_time now)
 {
     return s->state == DWN && s->retry_ms &&
-           service_age_ms(s, SERVICE_FAILED, now) <
+           service_ms_since_event(s, SERVICE_FAILED, now) <
                max_u64(2 * (uint64_t)s->retry_ms, RETRY_MS_MIN);
 }
 
-static enum service_event event_of(const struct service_status *s,
-                                   const struct service_observation *o, service_time now)
+static enum service_event event_for_observation(const struct service_status *s,
+                                                const struct service_observation *o,
+                                                service_time now)
 {
     const bool is_unconfirmed = s->at[SERVICE_UNCONFIRMED_SINCE] != SERVICE_NEVER;
 
     switch (o->phase) {
     case SERVICE_PHASE_UNKNOWN:
     case SERVICE_PHASE_GONE:
-        if (service_age_ms(s, SERVICE_LEFT, now) < SERVICE_RESTART_MS || awaits_retry(s, now)) {
+        if (service_ms_since_event(s, SERVICE_LEFT, now) < SERVICE_RESTART_MS ||
+            awaits_retry(s, now)) {
             return FADES;
         }
         return o->phase == SERVICE_PHASE_GONE ? GONE : UNKNOWN;
     case SERVICE_PHASE_MISSING:
         return ABSENT;
     case SERVICE_PHASE_STARTS:
-        return has_used_allowance(s, o, now) ? FAILED : is_unconfirmed ? UNHEARD : STARTS;
+        return has_start_timed_out(s, o, now) ? FAILED : is_unconfirmed ? UNHEARD : STARTS;
     case SERVICE_PHASE_RUNS:
-        return is_unconfirmed ? UNHEARD : has_lasted(s, o, now) ? WORKS : YOUNG;
+        return is_unconfirmed ? UNHEARD : has_run_long_enough(s, o, now) ? WORKS : YOUNG;
     case SERVICE_PHASE_STOPS:
-        return s->state == PRV && has_lasted(s, &(struct service_observation){}, now) ? WORKS
-                                                                                      : STOPS;
+        return s->state == PRV && has_run_long_enough(s, &(struct service_observation){}, now)
+                   ? WORKS
+                   : STOPS;
     case SERVICE_PHASE_FAILS:
         return FAILED;
     case SERVICE_PHASE_PAUSED:
@@ -369,13 +377,13 @@ static enum service_event event_of(const struct service_status *s,
     return PAUSES;
 }
 
-static bool is_overdue(const struct service_status *s, const struct service_observation *o,
-                       service_time now)
+static bool has_state_timed_out(const struct service_status *s, const struct service_observation *o,
+                                service_time now)
 {
     if (s->state == UNC) {
-        return service_age_ms(s, SERVICE_UNCONFIRMED_SINCE, now) > o->survives_ms;
+        return service_ms_since_event(s, SERVICE_UNCONFIRMED_SINCE, now) > o->max_silence_ms;
     }
-    return service_is_down(s, now) && !(o->is_new_cluster && awaits_first_start(s));
+    return service_is_critically_down(s, now) && !(o->is_new_cluster && awaits_first_start(s));
 }
 
 /* Updates the service's member, and the clocks that follow directly from the observation: since
@@ -386,11 +394,12 @@ static void record_presence(struct service_status *s, const struct service_obser
     if (o->phase > SERVICE_PHASE_GONE) {
         s->at[SERVICE_LEFT] = SERVICE_NEVER;
     } else {
-        set_earliest(s, SERVICE_LEFT, now);
+        set_timestamp_if_earlier(s, SERVICE_LEFT, now);
     }
     if (o->is_silent) {
-        set_earliest(s, SERVICE_UNCONFIRMED_SINCE, ago(now, o->idle_ms));
-    } else if (!o->is_unheard && (o->phase != SERVICE_PHASE_STOPS || s->state != UNC)) {
+        set_timestamp_if_earlier(s, SERVICE_UNCONFIRMED_SINCE,
+                                 time_from_age(now, o->sign_of_life_age_ms));
+    } else if (!o->is_unheard_by_leader && (o->phase != SERVICE_PHASE_STOPS || s->state != UNC)) {
         s->at[SERVICE_UNCONFIRMED_SINCE] = SERVICE_NEVER;
     }
     s->has_started &= o->phase != SERVICE_PHASE_STARTS && (!o->member || o->member == s->member);
@@ -402,17 +411,17 @@ static void record_presence(struct service_status *s, const struct service_obser
 static void record_success(struct service_status *s, const struct service_observation *o,
                            service_time now)
 {
-    const service_time began = ago(now, o->running_ms) - JITTER_MS;
+    const service_time began = time_from_age(now, o->running_ms) - JITTER_MS;
 
-    if (o->has_check && (s->state == STA || s->state == MOV || !s->has_run)) {
-        const uint64_t waited_ms = service_age_ms(s, SERVICE_WENT_DOWN, now);
+    if (o->has_health_check && (s->state == STA || s->state == MOV || !s->has_run)) {
+        const uint64_t waited_ms = service_ms_since_event(s, SERVICE_WENT_DOWN, now);
 
         s->startup_ms = (uint32_t)min_u64(min_u64(o->running_ms, waited_ms), UINT32_MAX);
     }
     if (s->at[SERVICE_ENDED] == SERVICE_NEVER || s->at[SERVICE_ENDED] < began) {
         s->at[SERVICE_ENDED] = began;
     }
-    if (o->has_check || o->running_ms >= SERVICE_PROOF_MS) {
+    if (o->has_health_check || o->running_ms >= SERVICE_PROOF_MS) {
         s->has_started = true;
         set_failed_start(s, o->member, false);
     }
@@ -426,17 +435,17 @@ static void record_success(struct service_status *s, const struct service_observ
 /* Records the failure cause that the active instance reports while the service is down. A check
  * that fails within the allowance for a start is no failure, so it explains the outage only until
  * it passes. */
-static void take_cause(struct service_record *r, const struct service_observation *o,
-                       service_time now)
+static void record_observed_cause(struct service_record *r, const struct service_observation *o,
+                                  service_time now)
 {
     const bool fails = o->phase == SERVICE_PHASE_FAILS;
 
-    r->obstacle = (struct service_failure){};
+    r->start_obstacle = (struct service_failure){};
     if (r->status.state != DWN || (!fails && o->facts.has_ended)) {
         return;
     }
-    if (!fails && cause_is_of_check(&o->facts.cause)) {
-        r->obstacle = (struct service_failure){o->facts.cause, o->member, now};
+    if (!fails && cause_is_check_failure(&o->facts.cause)) {
+        r->start_obstacle = (struct service_failure){o->facts.cause, o->member, now};
     } else {
         service_record_cause(r, &o->facts.cause, o->member, 0, now);
     }
@@ -448,21 +457,21 @@ void service_observe(struct service_record *r, const struct service_observation 
     struct service_status *s = &r->status;
 
     record_presence(s, o, now);
-    const enum service_event event = event_of(s, o, now);
+    const enum service_event event = event_for_observation(s, o, now);
     if (event == WORKS && o->phase == SERVICE_PHASE_RUNS) {
         record_success(s, o, now);
     } else if (event == YOUNG && s->state != PRV) {
-        s->at[SERVICE_RESUMED] = ago(now, o->running_ms);
+        s->at[SERVICE_RESUMED] = time_from_age(now, o->running_ms);
     }
     const service_time since =
-        event == UNHEARD ? s->at[SERVICE_UNCONFIRMED_SINCE] : ago(now, o->failing_ms);
-    step(s, event, since, now);
-    if (is_overdue(s, o, now)) {
-        step(s, OVERDUE, now, now);
+        event == UNHEARD ? s->at[SERVICE_UNCONFIRMED_SINCE] : time_from_age(now, o->failing_ms);
+    apply_event(s, event, since, now);
+    if (has_state_timed_out(s, o, now)) {
+        apply_event(s, OVERDUE, now, now);
     }
-    take_cause(r, o, now);
-    memcpy(r->label, o->facts.label, sizeof r->label);
-    take_standbys(r, o);
+    record_observed_cause(r, o, now);
+    memcpy(r->instance_label, o->facts.label, sizeof r->instance_label);
+    update_standbys(r, o);
 }
 
 /* ---- Output ---- */
@@ -472,7 +481,8 @@ const char *service_state_word(enum service_state state)
     return states[state].word;
 }
 
-uint64_t service_age_ms(const struct service_status *s, enum service_clock clock, service_time now)
+uint64_t service_ms_since_event(const struct service_status *s, enum service_timestamp_kind clock,
+                                service_time now)
 {
     return s->at[clock] < now ? (uint64_t)(now - s->at[clock]) : 0;
 }
@@ -482,28 +492,30 @@ bool service_is_in_outage(const struct service_status *s)
     return states[s->state].is_outage;
 }
 
-const struct service_failure *service_present_failure(const struct service_record *r)
+const struct service_failure *service_outage_cause(const struct service_record *r)
 {
-    const struct service_failure *f = r->obstacle.cause.code ? &r->obstacle : &r->last_failure;
+    const struct service_failure *f =
+        r->start_obstacle.cause.code ? &r->start_obstacle : &r->last_failure;
 
-    return f->cause.code && f->at + JITTER_MS >= r->status.at[SERVICE_WENT_DOWN] ? f : nullptr;
+    return f->cause.code && f->failed_at + JITTER_MS >= r->status.at[SERVICE_WENT_DOWN] ? f
+                                                                                        : nullptr;
 }
 
 /* Returns how much of the outage counts towards SERVICE_CRITICAL_MS. The time for which a new
  * instance has already run does not count. After a move that raftd made by itself, a slow service
  * gets twice its usual start-up time. */
-uint64_t service_counted_ms(const struct service_status *s, service_time now)
+uint64_t service_counted_outage_ms(const struct service_status *s, service_time now)
 {
-    const uint64_t age_ms = service_age_ms(s, SERVICE_COUNTS, now);
+    const uint64_t age_ms = service_ms_since_event(s, SERVICE_COUNTS, now);
     const uint64_t limit_ms = max_u64(2 * (uint64_t)s->startup_ms, SERVICE_CRITICAL_MS);
-    const uint64_t free_ms = s->state == PRV   ? service_age_ms(s, SERVICE_RESUMED, now)
+    const uint64_t free_ms = s->state == PRV   ? service_ms_since_event(s, SERVICE_RESUMED, now)
                              : s->state == MOV ? limit_ms - SERVICE_CRITICAL_MS
                                                : 0;
 
     return age_ms - min_u64(age_ms, free_ms);
 }
 
-bool service_is_down(const struct service_status *s, service_time now)
+bool service_is_critically_down(const struct service_status *s, service_time now)
 {
-    return service_counted_ms(s, now) >= SERVICE_CRITICAL_MS;
+    return service_counted_outage_ms(s, now) >= SERVICE_CRITICAL_MS;
 }

@@ -45,22 +45,23 @@ enum service_state {
     SERVICE_STATES,
 };
 
-enum service_clock { /* indexes of service_status.at. The numbers are in the peer protocol */
-                     SERVICE_ENTERED, /* the present state began */
-                     SERVICE_WENT_DOWN,
-                     SERVICE_COUNTS,  /* the outage began to count towards becoming critical */
-                     SERVICE_RESUMED, /* the instance of SERVICE_PROVING began to run */
-                     SERVICE_UNCONFIRMED_SINCE, /* since then, the instance has to show a sign of life */
-                     SERVICE_LEFT,              /* the last instance disappeared from all hosts */
-                     SERVICE_ENDED,             /* the last run ended */
-                     SERVICE_FAILED,            /* the last run failed */
-                     SERVICE_HEARD, /* a leader got the last sign of life of the instance */
-                     SERVICE_CLOCKS,
+enum service_timestamp_kind { /* indexes of service_status.at. The numbers are in the peer protocol */
+                              SERVICE_ENTERED, /* the present state began */
+                              SERVICE_WENT_DOWN,
+                              SERVICE_COUNTS, /* the outage began to count towards becoming critical */
+                              SERVICE_RESUMED, /* the instance of SERVICE_PROVING began to run */
+                              SERVICE_UNCONFIRMED_SINCE, /* since then, the instance has to show a sign of life */
+                              SERVICE_LEFT,   /* the last instance disappeared from all hosts */
+                              SERVICE_ENDED,  /* the last run ended */
+                              SERVICE_FAILED, /* the last run failed */
+                              SERVICE_HEARD, /* a leader got the last sign of life of the instance */
+                              SERVICE_CLOCKS,
 };
 
 struct service_failed_start {
-    uint32_t member;   /* 0 if the entry is free */
-    uint64_t instance; /* the instance that has waited there since; 0 if none was seen yet */
+    uint32_t member; /* 0 if the entry is free */
+    uint64_t
+        waiting_instance_id; /* the instance that has waited there since; 0 if none was seen yet */
 };
 
 /* The part of a record that depends on the past. The leader sends it to all members. */
@@ -83,35 +84,36 @@ struct service_status {
 
 struct service_standby {
     uint32_t member;
-    uint64_t instance; /* changes when the waiting instance is restarted; 0 if unknown */
-    bool is_repaired;  /* its member reports that an operator has restarted it */
-    bool has_failed;   /* its member reports a failure. The record adds a failed start */
+    uint64_t instance_id; /* changes when the waiting instance is restarted; 0 if unknown */
+    bool is_repaired;     /* its member reports that an operator has restarted it */
+    bool has_failed;      /* its member reports a failure. The record adds a failed start */
     char label[INSTANCE_LABEL_SIZE];
 };
 
 struct service_failure {
     struct cause cause; /* its code is 0 if no failure is known */
     uint32_t member;    /* 0 if unknown */
-    service_time at;
+    service_time failed_at;
 };
 
 struct service_record {
     struct service_status status;
     /* Each member takes the rest from its own last observation: */
-    uint64_t poll; /* the number of that poll */
+    uint64_t last_poll_number; /* the number of that poll */
     struct service_failure last_failure;
     /* What keeps the service down in that poll, although no run has failed because of it. */
-    struct service_failure obstacle;
-    service_time unfit_since; /* since when a host has been unable to take the lock; 0 if none is */
-    service_time listed_at;   /* the last poll that found a critical outage */
-    char label[INSTANCE_LABEL_SIZE]; /* the label of the active instance */
+    struct service_failure start_obstacle;
+    service_time
+        host_unfit_since; /* since when a host has been unable to take the lock; 0 if none is */
+    service_time last_critical_at;            /* the last poll that found a critical outage */
+    char instance_label[INSTANCE_LABEL_SIZE]; /* the label of the active instance */
     uint32_t standbys_count;
     struct service_standby standbys[SERVICE_STANDBYS_MAX];
 };
 
 /* ---- Input ---- */
 
-enum service_ending {
+enum service_end_kind {
     SERVICE_END_FAILED,
     SERVICE_END_EXITED,   /* by itself, and without an error */
     SERVICE_END_STOPPED,  /* by a signal, for example that of systemctl stop */
@@ -120,12 +122,12 @@ enum service_ending {
 };
 
 struct service_end { /* the end of one run */
-    enum service_ending how;
-    uint32_t member; /* 0 if unknown, or if the host has failed and not the service */
-    uint32_t hosts;  /* number of hosts on which the service can run */
-    uint64_t serial; /* grows with each end; if 0, ends are distinguished by their times */
+    enum service_end_kind kind;
+    uint32_t member;     /* 0 if unknown, or if the host has failed and not the service */
+    uint32_t host_count; /* number of hosts on which the service can run */
+    uint64_t serial;     /* grows with each end; if 0, ends are distinguished by their times */
     uint64_t age_ms;
-    uint64_t failing_ms; /* the service had not worked for this long before the end */
+    uint64_t failing_before_end_ms; /* the service had not worked for this long before the end */
 };
 
 enum service_phase {
@@ -144,15 +146,15 @@ struct service_observation {
     uint32_t member;             /* the member with the active instance */
     uint64_t running_ms;         /* the age of that instance */
     uint64_t failing_ms;         /* in SERVICE_PHASE_FAILS: it has not worked for this long */
-    uint64_t start_ms;           /* its allowance for a start; 0 if not reported */
-    uint64_t settle_ms;          /* it is up only when it has run for this long */
+    uint64_t start_timeout_ms;   /* its allowance for a start; 0 if not reported */
+    uint64_t min_uptime_ms;      /* it is up only when it has run for this long */
     struct instance_facts facts; /* as that instance reports them */
-    bool has_check;
-    bool is_new_cluster;  /* a first start keeps its allowance, however late it comes */
-    bool is_silent;       /* its member does not answer, or its own sign of life is overdue */
-    uint64_t idle_ms;     /* the age of its last sign of life, if that is known */
-    bool is_unheard;      /* it has shown no sign of life under the present leader */
-    uint64_t survives_ms; /* it can run for this long without such a sign */
+    bool has_health_check;
+    bool is_new_cluster; /* a first start keeps its allowance, however late it comes */
+    bool is_silent;      /* its member does not answer, or its own sign of life is overdue */
+    uint64_t sign_of_life_age_ms; /* the age of its last sign of life, if that is known */
+    bool is_unheard_by_leader;    /* it has shown no sign of life under the present leader */
+    uint64_t max_silence_ms;      /* it can run for this long without such a sign */
     uint32_t standbys_count;
     struct service_standby standbys[SERVICE_STANDBYS_MAX];
 };
@@ -170,16 +172,16 @@ void service_record_end(struct service_status *s, const struct service_end *end,
 void service_record_cause(struct service_record *r, const struct cause *cause, uint32_t member,
                           uint64_t age_ms, service_time now);
 /* Records that the service is moving because of a leadership handover that raftd made by itself. */
-void service_record_own_move(struct service_status *s, service_time now);
+void service_record_auto_move(struct service_status *s, service_time now);
 /* Records a change of leader that has stopped the service. There was no leader for
  * `leaderless_ms`. */
 void service_record_election(struct service_status *s, uint64_t leaderless_ms, service_time now);
 /* Records a time of `leaderless_ms` without a leader, which the instance may have survived. The
  * service is unconfirmed until the instance shows a sign of life. */
-void service_record_unconfirmed(struct service_status *s, uint64_t leaderless_ms, service_time now);
+void service_mark_unconfirmed(struct service_status *s, uint64_t leaderless_ms, service_time now);
 /* Continues an outage of `down_ms` that is known from elsewhere, such as the history of the
  * previous process. */
-void service_record_outage(struct service_status *s, uint64_t down_ms, service_time now);
+void service_resume_outage(struct service_status *s, uint64_t down_ms, service_time now);
 /* Advances a service's record by an observation of its present state. Call it last in each poll. */
 void service_observe(struct service_record *r, const struct service_observation *o,
                      service_time now);
@@ -188,16 +190,17 @@ void service_observe(struct service_record *r, const struct service_observation 
 
 const char *service_state_word(enum service_state state);
 /* Returns the time since the event that `clock` records, or 0 if that clock is not set. */
-uint64_t service_age_ms(const struct service_status *s, enum service_clock clock, service_time now);
+uint64_t service_ms_since_event(const struct service_status *s, enum service_timestamp_kind clock,
+                                service_time now);
 /* Returns true if the service is not up, and its state counts as an outage. A planned start, stop
  * or pause does not. */
 bool service_is_in_outage(const struct service_status *s);
 /* Returns the most recent cause of the present outage: the obstacle, or else the last failure if it
  * belongs to that outage. Returns NULL if none is known. */
-const struct service_failure *service_present_failure(const struct service_record *r);
+const struct service_failure *service_outage_cause(const struct service_record *r);
 /* Returns how much of the outage counts towards SERVICE_CRITICAL_MS. */
-uint64_t service_counted_ms(const struct service_status *s, service_time now);
+uint64_t service_counted_outage_ms(const struct service_status *s, service_time now);
 /* Returns true if the service's outage has lasted long enough to be critical. */
-bool service_is_down(const struct service_status *s, service_time now);
+bool service_is_critically_down(const struct service_status *s, service_time now);
 
 #endif

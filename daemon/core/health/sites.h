@@ -11,16 +11,16 @@
 enum { SITES_VOTERS_MAX = 32 };
 
 struct sites {
-    uint32_t count;
-    const char *of_voters[SITES_VOTERS_MAX]; /* the site of each voter; "" if it has none */
+    uint32_t voter_count;
+    const char *site_by_voter[SITES_VOTERS_MAX]; /* the site of each voter; "" if it has none */
 };
 
 /* Adds one voter at `site`. NULL or "" means that the voter has no site. */
-void sites_add(struct sites *s, const char *site);
+void sites_add_voter(struct sites *s, const char *site);
 /* Returns true if two site names are equal, ignoring the case of A to Z. */
 bool sites_are_same(const char *a, const char *b);
 /* Returns true if the loss of some site would end the quorum, even if no other site is known. */
-bool sites_depend_on_one(const struct sites *s);
+bool sites_quorum_depends_on_one(const struct sites *s);
 /* Returns true if the loss of this site would end the quorum. Voters without a site are assumed to
  * survive. Returns false if no voter is known to be at another site, because such a cluster was not
  * built to survive the loss of one. */

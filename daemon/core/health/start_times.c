@@ -7,7 +7,7 @@ void start_times_done(struct start_times *o)
     mem_free(o->items);
 }
 
-static struct start_time *find(const struct start_times *o, uint64_t key)
+static struct start_time *find_entry(const struct start_times *o, uint64_t key)
 {
     for (uint32_t i = 0; i < o->count; i++) {
         if (o->items[i].key == key) {
@@ -19,24 +19,24 @@ static struct start_time *find(const struct start_times *o, uint64_t key)
 
 static struct start_time *find_or_add(struct start_times *o, uint64_t key, int64_t since)
 {
-    struct start_time *found = find(o, key);
+    struct start_time *found = find_entry(o, key);
 
     if (found) {
         return found;
     }
     o->items = mem_grow(o->items, o->count, &o->capacity, sizeof *o->items);
-    o->items[o->count] = (struct start_time){.key = key, .since = since};
+    o->items[o->count] = (struct start_time){.key = key, .began_at = since};
     return &o->items[o->count++];
 }
 
-static uint64_t age_of(const struct start_time *entry, uint64_t now)
+static uint64_t entry_age_ms(const struct start_time *entry, uint64_t now)
 {
-    return entry->since < (int64_t)now ? (uint64_t)((int64_t)now - entry->since) : 0;
+    return entry->began_at < (int64_t)now ? (uint64_t)((int64_t)now - entry->began_at) : 0;
 }
 
 void start_times_begin_scan(struct start_times *o, uint64_t now)
 {
-    o->scan++;
+    o->scan_number++;
     o->now = now;
 }
 
@@ -45,17 +45,17 @@ uint64_t start_times_record(struct start_times *o, uint64_t key, uint64_t age_ms
     const int64_t since = (int64_t)o->now - (int64_t)age_ms;
     struct start_time *entry = find_or_add(o, key, since);
 
-    entry->since = o->has_new_leader && since < entry->since ? since : entry->since;
-    entry->scan = o->scan;
+    entry->began_at = o->has_new_leader && since < entry->began_at ? since : entry->began_at;
+    entry->last_scan_number = o->scan_number;
     entry->is_local = is_local;
-    return age_of(entry, o->now);
+    return entry_age_ms(entry, o->now);
 }
 
 bool start_times_find(const struct start_times *o, uint64_t key, uint64_t *age_ms)
 {
-    const struct start_time *entry = find(o, key);
+    const struct start_time *entry = find_entry(o, key);
 
-    *age_ms = entry ? age_of(entry, o->now) : 0;
+    *age_ms = entry ? entry_age_ms(entry, o->now) : 0;
     return entry != NULL;
 }
 
@@ -64,7 +64,8 @@ void start_times_end_scan(struct start_times *o, bool is_whole)
     uint32_t kept = 0;
 
     for (uint32_t i = 0; i < o->count; i++) {
-        if (o->items[i].scan == o->scan || (!is_whole && !o->items[i].is_local)) {
+        if (o->items[i].last_scan_number == o->scan_number ||
+            (!is_whole && !o->items[i].is_local)) {
             o->items[kept++] = o->items[i];
         }
     }
@@ -74,14 +75,15 @@ void start_times_end_scan(struct start_times *o, bool is_whole)
         o->first_complete_scan_at ? o->first_complete_scan_at : o->complete_scan_at;
 }
 
-struct blob *start_times_send(const struct start_times *o, uint64_t now)
+struct blob *start_times_export_blob(const struct start_times *o, uint64_t now)
 {
     struct sent_start_time sent[START_TIMES_SENT_MAX];
     uint32_t count = 0;
 
     for (uint32_t i = 0; i < o->count && count < START_TIMES_SENT_MAX; i++) {
-        if (o->items[i].scan && !o->items[i].is_local) {
-            sent[count++] = (struct sent_start_time){o->items[i].key, age_of(&o->items[i], now)};
+        if (o->items[i].last_scan_number && !o->items[i].is_local) {
+            sent[count++] =
+                (struct sent_start_time){o->items[i].key, entry_age_ms(&o->items[i], now)};
         }
     }
     return count ? blob_copy(sent, count * sizeof *sent) : NULL;
@@ -104,12 +106,12 @@ void start_times_merge(struct start_times *o, const struct blob *sent, uint64_t 
         }
         struct start_time *entry = find_or_add(o, t->key, since);
         /* A leader passes the time on at once, together with the records from the same follower. */
-        if (!is_of_leader && !entry->scan) {
-            entry->scan = o->scan ? o->scan : 1;
+        if (!is_of_leader && !entry->last_scan_number) {
+            entry->last_scan_number = o->scan_number ? o->scan_number : 1;
         }
-        if (since + JITTER_MS < entry->since ||
-            (is_of_leader && !o->has_new_leader && since - JITTER_MS > entry->since)) {
-            entry->since = since;
+        if (since + JITTER_MS < entry->began_at ||
+            (is_of_leader && !o->has_new_leader && since - JITTER_MS > entry->began_at)) {
+            entry->began_at = since;
         }
     }
 }

@@ -18,15 +18,16 @@ struct sent_start_time { /* a message carries a blob of these */
 
 struct start_time {
     uint64_t key;
-    int64_t since; /* on this node's clock; may precede the start of that clock */
-    uint64_t scan; /* the last scan that found it; 0 if only another member reported it */
-    bool is_local; /* it concerns only this member, so it is not sent */
+    int64_t began_at; /* on this node's clock; may precede the start of that clock */
+    uint64_t
+        last_scan_number; /* the last scan that found it; 0 if only another member reported it */
+    bool is_local;        /* it concerns only this member, so it is not sent */
 };
 
 struct start_times {
     struct start_time *items;
     uint32_t count, capacity;
-    uint64_t scan;                   /* counts the scans */
+    uint64_t scan_number;            /* counts the scans */
     uint64_t now;                    /* time of the current scan */
     uint64_t complete_scan_at;       /* time of the last scan with a leader's report; 0 if none */
     uint64_t first_complete_scan_at; /* time of the first such scan */
@@ -49,7 +50,7 @@ void start_times_end_scan(struct start_times *o, bool is_whole);
 
 /* Returns a new blob with the ages of the conditions to send to other members, or NULL if there are
  * none. */
-struct blob *start_times_send(const struct start_times *o, uint64_t now);
+struct blob *start_times_export_blob(const struct start_times *o, uint64_t now);
 /* Merges the start times that another member has sent; `sent` may be NULL. The leader's times
  * replace this node's, but those of a new leader only if they are earlier. A follower's times are
  * taken only if they precede this node's first scan with a leader's report, because this node

@@ -26,7 +26,8 @@ static raft_id preferred_member(const struct call *call)
 {
     const struct admin_request *r = native_request(call);
     const struct node *node = call->calls->config.node;
-    const raft_id id = r->text[0] ? node_member_named(node, r->text) : r->member_id;
+    const raft_id id =
+        r->text_argument[0] ? node_member_named(node, r->text_argument) : r->member_id;
 
     return id && membership_find(raft_membership(node_raft(node)), id) ? id : 0;
 }
@@ -37,34 +38,36 @@ bool native_member_is_drained(const struct call *call)
            node_is_leaving(call->calls->config.node, call->calls->config.id);
 }
 
-struct pause native_pause_of(const struct call *call)
+struct lock_pause native_find_pause(const struct call *call)
 {
     return pauses_find(call_state(call), native_lock_name(call));
 }
 
 /* Returns the status flags that say why the client has to stay outside the queue, or 0 if it need
  * not. */
-static uint32_t exclusion_of(const struct call *call)
+static uint32_t queue_exclusion_flags(const struct call *call)
 {
-    const struct pause pause = native_pause_of(call);
-    const uint32_t flags = (native_member_is_drained(call) ? CANDIDATE_DRAINED : 0U) |
-                           (pause_excludes(&pause, call->calls->config.id) ? CANDIDATE_PAUSED : 0U);
+    const struct lock_pause pause = native_find_pause(call);
+    const uint32_t flags =
+        (native_member_is_drained(call) ? CANDIDATE_DRAINED : 0U) |
+        (pause_excludes_member(&pause, call->calls->config.id) ? CANDIDATE_PAUSED : 0U);
 
-    return native_request(call)->record_flags & CANDIDATE_DRAINABLE ? flags : 0;
+    return native_request(call)->status_record_flags & CANDIDATE_DRAINABLE ? flags : 0;
 }
 
-bool native_is_drained(const struct call *call)
+bool native_must_stay_outside(const struct call *call)
 {
-    return exclusion_of(call) != 0;
+    return queue_exclusion_flags(call) != 0;
 }
 
-void native_put_drained(const struct call *call, struct jw *j)
+void native_put_drain_fields(const struct call *call, struct jw *j)
 {
-    jw_flag(j, "drained", native_is_drained(call));
-    jw_flag(j, "paused_here", native_pause_of(call).member == call->calls->config.id);
+    jw_bool_if_true(j, "drained", native_must_stay_outside(call));
+    jw_bool_if_true(j, "paused_here",
+                    native_find_pause(call).pinned_member == call->calls->config.id);
 }
 
-static struct cursor printable(struct blob *text, size_t size)
+static struct cursor make_printable(struct blob *text, size_t size)
 {
     if (size) {
         utf8_make_printable(text->data, size);
@@ -72,29 +75,29 @@ static struct cursor printable(struct blob *text, size_t size)
     return cursor_over(size ? text->data : NULL, size);
 }
 
-static struct cursor kept_why(struct blob *why)
+static struct cursor truncated_why_text(struct blob *why)
 {
     size_t size = why ? min_u64(why->size, STATUS_RECORD_WHY_MAX) : 0;
 
     while (size > STATUS_RECORD_WHY_MAX - 4 && !utf8_is_valid(why->data, size)) {
         size--; /* a character was cut */
     }
-    return printable(why, size);
+    return make_printable(why, size);
 }
 
-static struct cursor kept_units(struct blob *units)
+static struct cursor truncated_unit_list(struct blob *units)
 {
     size_t size = units ? min_u64(units->size, STATUS_RECORD_UNITS_MAX) : 0;
 
     while (size && size < units->size && units->data[size] != ' ') {
         size--; /* a name was cut */
     }
-    return printable(units, size);
+    return make_printable(units, size);
 }
 
-static struct cursor parts_of(const struct admin_request *r)
+static struct cursor request_setup_parts(const struct admin_request *r)
 {
-    return printable(r->parts, r->parts ? r->parts->size : 0);
+    return make_printable(r->setup_parts, r->setup_parts ? r->setup_parts->size : 0);
 }
 
 /* Adds the write of the candidate's status record to `txn`. A candidate that has nothing to report
@@ -105,28 +108,29 @@ void native_put_status_record(const struct call *call, uint32_t flags, struct bl
     const struct admin_request *r = native_request(call);
     const struct status_record note = {
         .lease = call->lease,
-        .flags = flags | (r->record_flags & CANDIDATE_CLIENT_FLAGS) |
+        .flags = flags | (r->status_record_flags & CANDIDATE_CLIENT_FLAGS) |
                  (preferred_member(call) == call->calls->config.id ? CANDIDATE_PREFERRED : 0) |
-                 (flags ? exclusion_of(call) : 0),
+                 (flags ? queue_exclusion_flags(call) : 0),
         .member = call->calls->config.id,
-        .setup_hash = r->setup,
-        .confirmed = r->confirms,
-        .name = native_lock_name(call),
-        .why = kept_why(why),
-        .public_why = kept_why(r->public_why),
-        .units = kept_units(r->units),
-        .setup_parts = parts_of(r),
-        .facts = cursor_over(r->facts ? r->facts->data : NULL, r->facts ? r->facts->size : 0)};
+        .setup_hash = r->setup_hash,
+        .confirmed_choice = r->confirmed_choice,
+        .lock_name = native_lock_name(call),
+        .why_not_working = truncated_why_text(why),
+        .public_why = truncated_why_text(r->public_why),
+        .unit_names = truncated_unit_list(r->unit_names),
+        .setup_description = request_setup_parts(r),
+        .instance_facts = cursor_over(r->instance_facts ? r->instance_facts->data : NULL,
+                                      r->instance_facts ? r->instance_facts->size : 0)};
 
-    if (note.member && (admin_request_facts(r).label[0] || note.setup_hash || note.units.left ||
-                        note.flags & ~(uint32_t)CANDIDATE_ABILITIES ||
-                        status_record_find(call_state(call), note.name, note.lease).flags)) {
+    if (note.member && (admin_request_facts(r).label[0] || note.setup_hash ||
+                        note.unit_names.left || note.flags & ~(uint32_t)CANDIDATE_ABILITIES ||
+                        status_record_find(call_state(call), note.lock_name, note.lease).flags)) {
         status_record_put(call_state(call), &note, memory, txn);
     }
 }
 
 /* Returns true if a candidate waits behind `at` that passes its check and could take over. */
-static bool is_outdone(const struct call *call, struct state_kv at)
+static bool has_healthy_waiter_behind(const struct call *call, struct state_kv at)
 {
     const struct state *state = call_state(call);
     struct standby_facts facts = call_standby_facts(call);
@@ -147,8 +151,8 @@ static bool is_outdone(const struct call *call, struct state_kv at)
 /* Returns true if a candidate waits behind `at` that has not had its turn and could take over. A
  * check that fails there is no obstacle, because it may pass with the lock. A candidate that
  * differs from the holder counts only if `at` holds the lock and no other candidate waits, because
- * skip_differing() would move it back. */
-static bool precedes_untried(const struct call *call, struct state_kv at, bool holds)
+ * skip_mismatched_waiters_txn() would move it back. */
+static bool has_untried_waiter_behind(const struct call *call, struct state_kv at, bool holds)
 {
     const uint32_t obstacles = STANDBY_KNOWN & ~(uint32_t)STANDBY_FAILS_CHECK;
     const struct state *state = call_state(call);
@@ -172,23 +176,24 @@ static bool precedes_untried(const struct call *call, struct state_kv at, bool h
 
 /* Adds the JSON fields `outdone` and `last_resort`, which say whether a better candidate waits
  * behind `own`. They are left out while its work runs. */
-static void put_rank(const struct call *call, const struct state_kv *own, bool holds, struct jw *j)
+static void put_better_waiter_fields(const struct call *call, const struct state_kv *own,
+                                     bool holds, struct jw *j)
 {
     const struct admin_request *r = native_request(call);
-    const bool is_tried = r->record_flags & CANDIDATE_TRIED;
+    const bool is_tried = r->status_record_flags & CANDIDATE_TRIED;
 
-    if (r->record_flags & CANDIDATE_STARTS && !r->runs) {
-        const bool has_better =
-            is_outdone(call, *own) || (is_tried && precedes_untried(call, *own, holds));
+    if (r->status_record_flags & CANDIDATE_STARTS && !r->work_is_running) {
+        const bool has_better = has_healthy_waiter_behind(call, *own) ||
+                                (is_tried && has_untried_waiter_behind(call, *own, holds));
 
-        jw_flag(j, "outdone", has_better);
-        jw_flag(j, "last_resort", holds && is_tried && !has_better);
+        jw_bool_if_true(j, "outdone", has_better);
+        jw_bool_if_true(j, "last_resort", holds && is_tried && !has_better);
     }
 }
 
 /* Returns the history record of the request's lock, or NULL if the history does not know the
  * lock. */
-static const struct lock_record *record_of(const struct call *call)
+static const struct lock_record *lock_history_record(const struct call *call)
 {
     const struct cursor name = native_lock_name(call);
 
@@ -197,16 +202,16 @@ static const struct lock_record *record_of(const struct call *call)
 
 /* Returns how many holders on this member have recently failed, since the last one that left
  * without a failure. */
-static uint64_t failures_here(const struct call *call)
+static uint64_t count_failures_on_member(const struct call *call)
 {
-    const struct lock_record *r = record_of(call);
+    const struct lock_record *r = lock_history_record(call);
     uint64_t failures = 0;
 
     for (uint32_t i = 0; r && r->log && i < r->log->count; i++) {
         const struct lock_change *change = &r->log->changes[i];
 
-        if (change->previous == call->calls->config.id && lock_cause_is_end(change->cause)) {
-            const bool is_recent = change->at_ms + FAILURES_MS > r->since_ms;
+        if (change->previous_member == call->calls->config.id && lock_cause_is_end(change->cause)) {
+            const bool is_recent = change->at_ms + FAILURES_MS > r->changed_at_ms;
 
             failures = lock_analysis_is_failure(change) && is_recent ? failures + 1 : 0;
         }
@@ -214,23 +219,26 @@ static uint64_t failures_here(const struct call *call)
     return failures;
 }
 
-static bool is_alike(const struct call *call, const struct status_record *other)
+static bool has_same_setup(const struct call *call, const struct status_record *other)
 {
     const struct admin_request *r = native_request(call);
 
     return status_record_same_setup(
-        &(struct status_record){.setup_hash = r->setup, .setup_parts = parts_of(r)}, other);
+        &(struct status_record){.setup_hash = r->setup_hash,
+                                .setup_description = request_setup_parts(r)},
+        other);
 }
 
-static bool differs_from(const struct call *call, const struct status_record *of_holder)
+static bool setup_differs_from_holder(const struct call *call,
+                                      const struct status_record *of_holder)
 {
-    return of_holder->flags && !is_alike(call, of_holder);
+    return of_holder->flags && !has_same_setup(call, of_holder);
 }
 
 /* Returns true if more candidates have the addresses and units of this request than have those of
  * the holder. */
-static bool outnumbers(const struct call *call, struct state_kv at,
-                       const struct status_record *of_holder)
+static bool own_setup_outnumbers_holder(const struct call *call, struct state_kv at,
+                                        const struct status_record *of_holder)
 {
     const struct state *state = call_state(call);
     int lead = -1;
@@ -240,7 +248,7 @@ static bool outnumbers(const struct call *call, struct state_kv at,
         const struct status_record n = status_record_find(state, native_lock_name(call), at.lease);
 
         if (n.flags) {
-            lead += is_alike(call, &n) - status_record_same_setup(&n, of_holder);
+            lead += has_same_setup(call, &n) - status_record_same_setup(&n, of_holder);
         }
     }
     return lead > 0;
@@ -250,16 +258,18 @@ static bool outnumbers(const struct call *call, struct state_kv at,
  * holder is preferred too, because two candidates that each prefer their own member would take the
  * lock from each other. A candidate that differs from the holder must have more candidates like
  * it. */
-static bool may_take_over(const struct call *call, const struct state_kv *holder)
+static bool may_preempt_holder(const struct call *call, const struct state_kv *holder)
 {
     const struct status_record of_holder =
         status_record_find(call_state(call), native_lock_name(call), holder->lease);
 
     return !(of_holder.flags & CANDIDATE_PREFERRED) &&
-           (!differs_from(call, &of_holder) || outnumbers(call, *holder, &of_holder));
+           (!setup_differs_from_holder(call, &of_holder) ||
+            own_setup_outnumbers_holder(call, *holder, &of_holder));
 }
 
-static void put_preference(const struct call *call, const struct state_kv *holder, struct jw *j)
+static void put_preferred_member_fields(const struct call *call, const struct state_kv *holder,
+                                        struct jw *j)
 {
     const raft_id preferred = preferred_member(call);
 
@@ -267,34 +277,37 @@ static void put_preference(const struct call *call, const struct state_kv *holde
         jw_null(j, "preferred");
         return;
     }
-    jw_bool(j, "preferred", preferred == call->calls->config.id && may_take_over(call, holder));
-    jw_u64(j, "failures", failures_here(call));
+    jw_bool(j, "preferred",
+            preferred == call->calls->config.id && may_preempt_holder(call, holder));
+    jw_u64(j, "failures", count_failures_on_member(call));
 }
 
-void native_put_difference(const struct call *call, const struct state_kv *holder, struct jw *j)
+void native_put_setup_difference(const struct call *call, const struct state_kv *holder,
+                                 struct jw *j)
 {
     const struct admin_request *r = native_request(call);
     const struct status_record of_holder =
         status_record_find(call_state(call), native_lock_name(call), holder->lease);
 
-    if (differs_from(call, &of_holder)) {
+    if (setup_differs_from_holder(call, &of_holder)) {
         jw_bool(j, "differs", true);
-        lock_put_difference(
+        lock_put_setup_difference(
             j, "difference",
-            &(struct status_record){.setup_hash = r->setup, .setup_parts = parts_of(r)},
+            &(struct status_record){.setup_hash = r->setup_hash,
+                                    .setup_description = request_setup_parts(r)},
             &of_holder);
     }
 }
 
 /* Returns true if the lock follows the leader, and this member leads. A drain is then not reported
  * to the holder yet, because the holder would move the lock to a follower. */
-static bool stays_with_leader(const struct call *call)
+static bool lock_stays_with_leader(const struct call *call)
 {
     struct raft_view view;
 
     raft_view_get(node_raft(call->calls->config.node), &view);
-    return native_request(call)->record_flags & CANDIDATE_FOLLOWS_LEADER &&
-           view.state == RAFT_LEADER && !native_pause_of(call).revision;
+    return native_request(call)->status_record_flags & CANDIDATE_FOLLOWS_LEADER &&
+           view.state == RAFT_LEADER && !native_find_pause(call).revision;
 }
 
 void native_put_candidate_status(const struct call *call, const struct state_kv *own,
@@ -302,54 +315,55 @@ void native_put_candidate_status(const struct call *call, const struct state_kv 
 {
     const struct admin_request *r = native_request(call);
 
-    if (own->lease != holder->lease || !stays_with_leader(call)) {
-        native_put_drained(call, j);
+    if (own->lease != holder->lease || !lock_stays_with_leader(call)) {
+        native_put_drain_fields(call, j);
     }
-    native_put_difference(call, holder, j);
-    put_rank(call, own, own->lease == holder->lease, j);
-    if (r->record_flags & CANDIDATE_RETESTS && own->lease != holder->lease) {
+    native_put_setup_difference(call, holder, j);
+    put_better_waiter_fields(call, own, own->lease == holder->lease, j);
+    if (r->status_record_flags & CANDIDATE_RETESTS && own->lease != holder->lease) {
         jw_u64(j, "choice", standby_chosen_revision(call_state(call), own));
-    } else if (r->record_flags & CANDIDATE_RETESTS) {
-        jw_u64(j, "attach_timeouts", lock_analysis_attach_timeouts(record_of(call)));
+    } else if (r->status_record_flags & CANDIDATE_RETESTS) {
+        jw_u64(j, "attach_timeouts", lock_analysis_attach_timeouts(lock_history_record(call)));
     }
-    if (r->text[0] || r->member_id) {
-        put_preference(call, holder, j);
+    if (r->text_argument[0] || r->member_id) {
+        put_preferred_member_fields(call, holder, j);
     }
 }
 
 /* ---- Refusals ---- */
 
-void native_put_member(struct buf *out, const struct call *call, raft_id id)
+void native_put_member_label(struct buf *out, const struct call *call, raft_id id)
 {
     buf_put_str(out, node_label(call->calls->config.node, id).text);
 }
 
-void native_refuse_for(struct call *call, int code, const char *subject, uint64_t lease,
-                       const char *rest)
+void native_refuse_with_candidate(struct call *call, int code, const char *subject, uint64_t lease,
+                                  const char *rest)
 {
     raft_id member = candidate_flags_find(call_state(call), lease).member;
-    struct buf *why = call_text(call);
+    struct buf *why = call_text_buffer(call);
 
     buf_printf(why, "%s (lease %" PRIx64, subject, lease);
     if (member) {
         buf_put_str(why, ", on ");
-        native_put_member(why, call, member);
+        native_put_member_label(why, call, member);
     }
     buf_printf(why, ") %s", rest);
     call_fail(call, code, buf_str(why));
 }
 
-bool native_refuse_paused(struct call *call, int code, const char *consequence)
+bool native_refuse_if_paused(struct call *call, int code, const char *consequence)
 {
-    const struct pause pause = native_pause_of(call);
+    const struct lock_pause pause = native_find_pause(call);
 
     if (!pause.revision) {
         return false;
     }
-    struct buf *why = call_text(call);
-    buf_put_str(why, pause.member ? "the lock is paused on " : "the lock is paused and stopped");
-    if (pause.member) {
-        native_put_member(why, call, pause.member);
+    struct buf *why = call_text_buffer(call);
+    buf_put_str(why,
+                pause.pinned_member ? "the lock is paused on " : "the lock is paused and stopped");
+    if (pause.pinned_member) {
+        native_put_member_label(why, call, pause.pinned_member);
     }
     buf_printf(why, ", %s. raftctl resume ends the pause", consequence);
     call_fail(call, code, buf_str(why));

@@ -16,17 +16,17 @@
 static bool may_use_keys(struct call *call, bool is_prefix)
 {
     uint8_t end[STATE_KEY_MAX];
-    const struct span keys = native_span(native_request(call)->key, is_prefix, end);
+    const struct key_span keys = native_key_span(native_request(call)->key, is_prefix, end);
 
-    return call_may_use(call, &keys);
+    return call_require_key_access(call, &keys);
 }
 
 /* ---- Reads ---- */
 
-static void read_then(struct call *call, bool is_prefix, call_step *next)
+static void authorize_and_read(struct call *call, bool is_prefix, call_step *next)
 {
     if (may_use_keys(call, is_prefix)) {
-        if (native_request(call)->stale) {
+        if (native_request(call)->allow_stale_read) {
             call_yield(call, next);
         } else {
             call_read(call, next);
@@ -44,22 +44,23 @@ static void reply_key(struct call *call)
         return;
     }
     call->result.revision = kv.mod_revision;
-    if (native_of(call)->options.is_raw) {
-        buf_put(call_text(call), kv.value, kv.value_size);
+    if (native_state(call)->options.wants_raw_value) {
+        buf_put(call_text_buffer(call), kv.value, kv.value_size);
     } else {
-        native_report_get(call_text(call), &kv);
+        native_report_get(call_text_buffer(call), &kv);
     }
     native_reply(call);
 }
 
 void native_get(struct call *call)
 {
-    read_then(call, false, reply_key);
+    authorize_and_read(call, false, reply_key);
 }
 
 static void reply_list(struct call *call)
 {
-    const int code = native_report_list(call_text(call), call_state(call), native_request(call));
+    const int code =
+        native_report_list(call_text_buffer(call), call_state(call), native_request(call));
 
     if (code == -RD_ETOO_LARGE) {
         call_fail(call, code,
@@ -69,7 +70,7 @@ static void reply_list(struct call *call)
         (void)snprintf(call->why, sizeof call->why,
                        "this node %s revision %" PRIu64 ": begin the list again without a revision",
                        code == -RD_EFUTURE ? "has not reached" : "no longer has",
-                       native_request(call)->after);
+                       native_request(call)->start_after);
         call_fail(call, code, call->why);
     } else {
         native_reply(call);
@@ -78,21 +79,21 @@ static void reply_list(struct call *call)
 
 void native_list(struct call *call)
 {
-    read_then(call, true, reply_list);
+    authorize_and_read(call, true, reply_list);
 }
 
 /* ---- Writes ---- */
 
-void native_refuse_release(struct call *call)
+void native_refuse_holder_removal(struct call *call)
 {
-    const struct blob *lock = native_of(call)->released;
+    const struct blob *lock = native_state(call)->released_lock_name;
     struct buf why = BUF_INIT;
 
     buf_printf(&why,
                "this would remove the holder of a lock, and the next holder would start while it "
                "may still run. Nothing was changed. If you know that the holder has stopped, add "
                "%s. Otherwise take the lock from it with: raftctl evict %s",
-               native_of(call)->options.is_http ? "force=yes" : "--force",
+               native_state(call)->options.is_http ? "force=yes" : "--force",
                shell_quote(cursor_over(lock->data, lock->size), "-- ").text);
     call_fail(call, -RD_EWOULD_LOSE_QUORUM, buf_str(&why));
     buf_done(&why);
@@ -107,61 +108,61 @@ static bool has_stale_fence(struct call *call)
 {
     const struct admin_request *r = native_request(call);
 
-    if (!r->lock ||
-        lock_fence_matches(call_state(call), r->lock, r->fence, call->why, sizeof call->why)) {
+    if (!r->fence_lock_name || lock_fence_matches(call_state(call), r->fence_lock_name, r->fence,
+                                                  call->why, sizeof call->why)) {
         return false;
     }
     call->code = -RD_ESTALE_FENCE;
     return true;
 }
 
-static bool refuses_write(struct call *call)
+static bool is_write_refused(struct call *call)
 {
     const struct admin_request *r = native_request(call);
 
-    return has_stale_fence(call) || (r->lease && !r->ttl_ms && native_lacks_leases(call));
+    return has_stale_fence(call) || (r->lease && !r->ttl_ms && native_leases_unsupported(call));
 }
 
-static void written(struct call *call)
+static void reply_after_write(struct call *call)
 {
     if (call->code == -RD_ECONFLICT) {
         (void)has_stale_fence(call); /* the holder is a condition of the transaction, too */
     }
-    if (call_failed(call)) {
+    if (call_end_if_failed(call)) {
         return;
     }
     if (is_put(call)) {
-        native_report_put(call_text(call), call_state(call), native_request(call)->lease,
-                          native_of(call)->previous_lease, &call->result);
+        native_report_put(call_text_buffer(call), call_state(call), native_request(call)->lease,
+                          native_state(call)->previous_lease, &call->result);
     } else {
-        native_report_del(call_text(call), &call->result);
+        native_report_del(call_text_buffer(call), &call->result);
     }
-    native_reply_released(call);
+    native_reply_with_release(call);
 }
 
-static void write_now(struct call *call)
+static void submit_key_write(struct call *call)
 {
     struct admin_request *r = native_request(call);
-    struct buf *txn = call_text(call);
+    struct buf *txn = call_text_buffer(call);
     struct state_kv kv;
 
     if (state_get(call_state(call), r->key->data, r->key->size, &kv) && kv.lease != r->lease) {
-        native_of(call)->previous_lease = kv.lease;
-        if (native_record_release(call, &kv) && !r->force) {
-            native_refuse_release(call);
+        native_state(call)->previous_lease = kv.lease;
+        if (native_record_released_lock(call, &kv) && !r->force) {
+            native_refuse_holder_removal(call);
             return;
         }
     }
-    rd_assert(native_txn(r, is_put(call) ? STATE_OP_PUT : STATE_OP_DELETE, call_state(call), txn) ==
-              0);
+    rd_assert(native_encode_write_txn(r, is_put(call) ? STATE_OP_PUT : STATE_OP_DELETE,
+                                      call_state(call), txn) == 0);
     blob_unref(blob_take(&r->value));
     call->txn = blob_copy(txn->data, txn->size);
-    call_write_if_allowed(call, written);
+    call_write_if_allowed(call, reply_after_write);
 }
 
 static void write_if_admitted(struct call *call)
 {
-    native_write_unless(call, refuses_write, write_now);
+    native_write_unless_refused(call, is_write_refused, submit_key_write);
 }
 
 /* Returns true if the key has the form of a lock candidate's key, NAME/LEASE. */
@@ -185,7 +186,7 @@ static bool may_remove_candidate(const struct call *call)
     struct state_kv kv;
 
     if (state_get(call_state(call), r->key->data, r->key->size, &kv)) {
-        return kv.lease != r->lease && state_candidate_prefix(&kv) > 0;
+        return kv.lease != r->lease && state_candidate_prefix_size(&kv) > 0;
     }
     return !is_put(call) && is_named_like_candidate(r->key);
 }
@@ -196,11 +197,11 @@ static bool may_remove_candidate(const struct call *call)
 static void write_key(struct call *call)
 {
     const struct admin_request *r = native_request(call);
-    const struct blob *lock = r->lock;
+    const struct blob *lock = r->fence_lock_name;
 
     if (may_use_keys(call, false) &&
         (!lock || lock_candidate_begin(call, lock->data, lock->size))) {
-        if ((r->conditions && r->conditions->match.count > 1) ||
+        if ((r->http_preconditions && r->http_preconditions->if_match.count > 1) ||
             (!r->force && may_remove_candidate(call))) {
             call_read(call, write_if_admitted);
         } else {
@@ -211,8 +212,8 @@ static void write_key(struct call *call)
 
 void native_put(struct call *call)
 {
-    native_draw_lease(call);
-    call->grants = false; /* a key with a TTL is meant to outlive its writer */
+    native_assign_new_lease_id(call);
+    call->write_grants_lease = false; /* a key with a TTL is meant to outlive its writer */
     write_key(call);
 }
 

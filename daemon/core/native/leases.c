@@ -19,16 +19,16 @@ enum { RELEASE_AGAIN_MS = 100 };
 
 static void reply_lease(struct call *call)
 {
-    if (call->time.renews && lock_candidate_is_evicted(call)) {
+    if (call->lease_time.renews && lock_candidate_end_if_evicted(call)) {
         return;
     }
-    if (call->code == 0 && call->time.ttl_s == 0) {
+    if (call->code == 0 && call->lease_time.ttl_s == 0) {
         call->code = -RD_ENO_LEASE;
         refusal_no_lease(call->lease, call->why, sizeof call->why);
     }
-    if (!call_failed(call) && call_may_use_lease(call)) {
-        struct jw json = jw_begin(call_text(call));
-        native_report_lease(&json, call_state(call), &call->time);
+    if (!call_end_if_failed(call) && call_require_lease_access(call)) {
+        struct jw json = jw_begin(call_text_buffer(call));
+        native_report_lease(&json, call_state(call), &call->lease_time);
         native_reply(call);
     }
 }
@@ -41,37 +41,39 @@ void native_add_lease(struct call *call)
                                                     .key = (const uint8_t *)INTERNAL_PREFIX,
                                                     .key_size = sizeof INTERNAL_PREFIX - 1};
 
-    native_draw_lease(call);
-    const struct state_op grant = native_grant(native_request(call));
+    native_assign_new_lease_id(call);
+    const struct state_op grant = native_lease_grant_op(native_request(call));
 
-    call->time = (struct peer_lease){
+    call->lease_time = (struct peer_lease){
         .id = grant.lease, .ttl_s = grant.ttl_s, .remaining_ms = grant.ttl_s * 1000};
-    call_write(call, state_txn_of(native_request(call)->yields ? &for_a_lock : NULL, &grant),
+    call_write(call,
+               state_txn_encode_single(native_request(call)->yields_when_asked ? &for_a_lock : NULL,
+                                       &grant),
                reply_lease);
 }
 
-static void ask_leader(struct call *call)
+static void ask_leader_about_lease(struct call *call)
 {
-    if (call_may_use_lease(call)) {
-        call_ask(call, call->method->run == native_renew ? ASK_RENEW : ASK_TIME,
-                 call_deadline(call), reply_lease);
+    if (call_require_lease_access(call)) {
+        call_ask_node(call, call->method->run == native_renew_lease ? ASK_RENEW : ASK_TIME,
+                      call_deadline(call), reply_lease);
     }
 }
 
-void native_renew(struct call *call)
+void native_renew_lease(struct call *call)
 {
-    if (!user_is_confined(call->user)) {
+    if (!user_has_key_prefix(call->user)) {
         call_record_renewal(call);
     }
-    call_read(call, ask_leader);
+    call_read(call, ask_leader_about_lease);
 }
 
 static enum lock_end reason_of(const struct call *call)
 {
-    return lock_end_from_client(native_request(call)->reason);
+    return lock_end_from_client(native_request(call)->lock_end_reason);
 }
 
-static bool is_settled(const struct call *call)
+static bool is_release_result_final(const struct call *call)
 {
     return call->code == 0 || call->code == -RD_ENO_LEASE || call->code == -RD_EREMOVED;
 }
@@ -83,7 +85,7 @@ static struct blob *release_txn(const struct call *call)
     const struct state_op revoke = {.type = STATE_OP_REVOKE,
                                     .flags = STATE_IN_PARTS,
                                     .lease = call->lease,
-                                    .granted_by = native_of(call)->last_sent};
+                                    .max_grant_index = native_state(call)->last_sent};
     const struct instance_facts facts = admin_request_facts(native_request(call));
 
     return lock_end_txn_with_facts(&revoke, reason_of(call), &facts);
@@ -91,9 +93,9 @@ static struct blob *release_txn(const struct call *call)
 
 static void repeat_release(struct call *call);
 
-static void repeated_release(struct call *call)
+static void after_repeated_release(struct call *call)
 {
-    if (is_settled(call)) {
+    if (is_release_result_final(call)) {
         call_reply(call, NULL);
     } else {
         call_sleep(call, call->calls->now + RELEASE_AGAIN_MS, repeat_release);
@@ -105,71 +107,72 @@ static void repeated_release(struct call *call)
  * for another TTL. */
 static void repeat_release(struct call *call)
 {
-    const struct state_lease *lease = state_lease(call_state(call), call->lease);
+    const struct state_lease *lease = state_find_lease(call_state(call), call->lease);
 
-    if (lease && lease->granted <= native_of(call)->last_sent) {
-        call_write(call, release_txn(call), repeated_release);
+    if (lease && lease->grant_index <= native_state(call)->last_sent) {
+        call_write(call, release_txn(call), after_repeated_release);
     } else {
         call_reply(call, NULL);
     }
 }
 
-static void revoked(struct call *call)
+static void reply_after_revocation(struct call *call)
 {
-    call->undo = is_settled(call) ? NULL : call->undo;
-    if (!call_failed(call)) {
-        uint32_t marks = native_of(call)->flag_count;
+    call->cleanup_step = is_release_result_final(call) ? NULL : call->cleanup_step;
+    if (!call_end_if_failed(call)) {
+        uint32_t marks = native_state(call)->lease_flag_key_count;
 
         call->result.deleted -= min_u32(marks, call->result.deleted);
-        native_report_revoked(call_text(call), call->lease, &call->result);
-        native_reply_released(call);
+        native_report_revoked(call_text_buffer(call), call->lease, &call->result);
+        native_reply_with_release(call);
     }
 }
 
 struct holder_search {
     struct call *call;
-    uint32_t keys;
+    uint32_t keys_examined;
 };
 
 static bool find_holder_key(void *search, const struct state_kv *kv)
 {
     struct holder_search *s = search;
 
-    return !native_record_release(s->call, kv) && ++s->keys < STATE_DELETES_MAX;
+    return !native_record_released_lock(s->call, kv) && ++s->keys_examined < STATE_DELETES_MAX;
 }
 
 /* Submits the release of the lock, whether or not the preceding skip of candidates has
  * succeeded. */
-static void release(struct call *call)
+static void submit_lock_release(struct call *call)
 {
-    call_write(call, release_txn(call), revoked);
+    call_write(call, release_txn(call), reply_after_revocation);
 }
 
 /* Skips the unavailable candidates, and then releases the lock. The skip has to come first, because
  * after the release the next candidate may already have learned that it holds the lock. */
-static void skip_and_release(struct call *call)
+static void skip_waiters_and_release(struct call *call)
 {
-    const struct blob *name = native_of(call)->released;
+    const struct blob *name = native_state(call)->released_lock_name;
 
-    skip_unavailable(call, cursor_over(name->data, name->size), release);
+    skip_unavailable_waiters(call, cursor_over(name->data, name->size), submit_lock_release);
 }
 
 /* Refuses the call and returns true if it would take a lock from a holder that is another client. A
  * holder releases its lock by the same request with which an operator would take it away, and raftd
- * can distinguish them in only two cases: `raftctl remove-lease` sends `unless_held`, and a holder
- * that yields, such as `raftctl lock`, never uses HTTP. */
-bool native_protect_holder(struct call *call)
+ * can distinguish them in only two cases: `raftctl remove-lease` sends `unless_lock_held`, and a
+ * holder that yields, such as `raftctl lock`, never uses HTTP. */
+bool native_refuse_if_holds_lock(struct call *call)
 {
     const struct admin_request *r = native_request(call);
-    const struct native *own = native_of(call);
+    const struct native_call_state *own = native_state(call);
 
-    if (!own->released || r->force ||
-        !(r->unless_held ||
-          (own->options.is_http && candidate_flags_find(call_state(call), call->lease).yields))) {
+    if (!own->released_lock_name || r->force ||
+        !(r->unless_lock_held ||
+          (own->options.is_http &&
+           candidate_flags_find(call_state(call), call->lease).yields_when_asked))) {
         return false;
     }
-    if (call_may_use_lease(call)) {
-        native_refuse_release(call);
+    if (call_require_lease_access(call)) {
+        native_refuse_holder_removal(call);
     }
     return true;
 }
@@ -177,21 +180,21 @@ bool native_protect_holder(struct call *call)
 static void revoke_now(struct call *call)
 {
     const struct admin_request *r = native_request(call);
-    struct native *own = native_of(call);
-    bool yields = r->yields && !call->user;
+    struct native_call_state *own = native_state(call);
+    bool yields = r->yields_when_asked && !call->user;
 
-    own->flag_count = internal_keys_of_lease(call_state(call), call->lease);
-    state_each_leased(call_state(call), call->lease, find_holder_key,
-                      &(struct holder_search){call, 0});
-    if (native_protect_holder(call)) {
+    own->lease_flag_key_count = lease_count_internal_keys(call_state(call), call->lease);
+    state_each_key_of_lease(call_state(call), call->lease, find_holder_key,
+                            &(struct holder_search){call, 0});
+    if (native_refuse_if_holds_lock(call)) {
         return;
     }
-    own->last_sent = state_index(call_state(call));
-    call->undo = yields ? repeat_release : NULL;
-    if (yields && own->released) {
-        skip_catch_up(call, skip_and_release);
+    own->last_sent = state_applied_index(call_state(call));
+    call->cleanup_step = yields ? repeat_release : NULL;
+    if (yields && own->released_lock_name) {
+        skip_read_first_if_lagging(call, skip_waiters_and_release);
     } else {
-        call_revoke(call, r->fence_set, reason_of(call), revoked);
+        call_revoke_lease(call, r->has_fence, reason_of(call), reply_after_revocation);
     }
 }
 
@@ -214,16 +217,16 @@ static bool has_left_queue(struct call *call)
 
 static void revoke_if_leases_exist(struct call *call)
 {
-    native_write_unless(call, native_lacks_leases, revoke_now);
+    native_write_unless_refused(call, native_leases_unsupported, revoke_now);
 }
 
-void native_revoke(struct call *call)
+void native_revoke_lease(struct call *call)
 {
-    if (user_is_confined(call->user)) {
+    if (user_has_key_prefix(call->user)) {
         call_read(call, revoke_now);
-    } else if (native_request(call)->fence_set) {
-        native_write_unless(call, has_left_queue, revoke_now);
-    } else if (native_request(call)->unless_held) {
+    } else if (native_request(call)->has_fence) {
+        native_write_unless_refused(call, has_left_queue, revoke_now);
+    } else if (native_request(call)->unless_lock_held) {
         call_read(call, revoke_if_leases_exist);
     } else {
         revoke_if_leases_exist(call);
@@ -234,41 +237,42 @@ void native_revoke(struct call *call)
 
 /* Answers with one page of the list of leases. Leases that the user may not see get a TTL of 0, so
  * that native_report_leases() leaves them out. */
-static void reply_page(struct call *call)
+static void reply_lease_page(struct call *call)
 {
-    if (call_failed(call)) {
+    if (call_end_if_failed(call)) {
         return;
     }
     for (uint32_t i = 0; i < call->leases_count; i++) {
-        if (!call_sees_lease(call, call->leases[i])) {
-            call->times->items[i].ttl_s = 0;
+        if (!call_may_list_lease(call, call->leases[i])) {
+            call->lease_times->items[i].ttl_s = 0;
         }
     }
-    native_report_leases(call_text(call), call_state(call), call->times ? call->times->items : NULL,
-                         call->leases_count);
+    native_report_leases(call_text_buffer(call), call_state(call),
+                         call->lease_times ? call->lease_times->items : NULL, call->leases_count);
     native_reply(call);
 }
 
-static void ask_times(struct call *call)
+static void request_remaining_ttls(struct call *call)
 {
     const struct state *state = call_state(call);
-    const struct state_lease *lease = state_lease_from(state, native_request(call)->after + 1);
-    uint64_t *ids = native_of(call)->memory = mem_alloc(PEER_LEASES_MAX * sizeof *ids);
+    const struct state_lease *lease =
+        state_lease_lower_bound(state, native_request(call)->start_after + 1);
+    uint64_t *ids = native_state(call)->handler_memory = mem_alloc(PEER_LEASES_MAX * sizeof *ids);
 
     call->leases = ids;
     call->leases_count = 0;
     while (lease && call->leases_count < PEER_LEASES_MAX) {
         ids[call->leases_count++] = lease->id;
-        lease = state_lease_from(state, lease->id + 1);
+        lease = state_lease_lower_bound(state, lease->id + 1);
     }
     if (call->leases_count == 0) {
-        reply_page(call);
+        reply_lease_page(call);
     } else {
-        call_ask(call, ASK_TIME, call_deadline(call), reply_page);
+        call_ask_node(call, ASK_TIME, call_deadline(call), reply_lease_page);
     }
 }
 
-void native_leases(struct call *call)
+void native_list_leases(struct call *call)
 {
-    call_read(call, call->lease ? ask_leader : ask_times);
+    call_read(call, call->lease ? ask_leader_about_lease : request_remaining_ttls);
 }

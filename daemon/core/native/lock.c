@@ -20,7 +20,7 @@ struct state_kv lock_holder(const struct state *state, const struct blob *name)
     struct lock_queue_entry c;
 
     lock_queue_init(&c, name->data, name->size, 0);
-    c.only_candidates = true;
+    c.counts_only_candidates = true;
     return lock_queue_holder(&c, state, 0, &holder) ? none : holder;
 }
 
@@ -48,34 +48,36 @@ bool lock_fence_matches(const struct state *state, const struct blob *name, uint
 /* Returns true if the status record of a paused holder says that its service is down. Such a holder
  * gives a reason only if a unit or the provider's route is missing, or if its check has failed
  * while it was a standby, which does not count. */
-static bool says_down(const struct status_record *n)
+static bool reports_service_down(const struct status_record *n)
 {
     return (n->flags & (CANDIDATE_PAUSED | CANDIDATE_UNCONFIRMED)) == CANDIDATE_PAUSED &&
-           n->why.left;
+           n->why_not_working.left;
 }
 
-struct lock_flags lock_flags_of(const struct state *state, struct cursor name, uint64_t lease)
+struct lock_candidate_state lock_read_flags(const struct state *state, struct cursor name,
+                                            uint64_t lease)
 {
     const struct candidate_flags c = candidate_flags_find(state, lease);
     const struct status_record note = status_record_find(state, name, lease);
-    const struct pause pause = pauses_find(state, name);
+    const struct lock_pause pause = pauses_find(state, name);
 
-    return (struct lock_flags){.member = c.member,
-                               .is_evicted = c.is_evicted,
-                               .is_stuck = note.flags & CANDIDATE_STUCK,
-                               .is_starting = c.is_starting,
-                               .is_asked = c.is_asked,
-                               .is_failing = c.is_starting && note.flags & CANDIDATE_FAILING &&
-                                             !c.is_asked && !c.is_evicted,
-                               .is_down = pause.member && (!lease || says_down(&note)),
-                               .follows_leader = note.flags & CANDIDATE_FOLLOWS_LEADER,
-                               .paused_at = pause.revision,
-                               .is_stopping = c.is_asked || note.flags & CANDIDATE_STOPPING};
+    return (struct lock_candidate_state){
+        .member = c.member,
+        .is_evicted = c.is_evicted,
+        .is_stuck = note.flags & CANDIDATE_STUCK,
+        .is_starting = c.is_starting,
+        .is_asked_to_step_down = c.is_asked_to_yield,
+        .is_failing = c.is_starting && note.flags & CANDIDATE_FAILING && !c.is_asked_to_yield &&
+                      !c.is_evicted,
+        .is_down_while_paused = pause.pinned_member && (!lease || reports_service_down(&note)),
+        .follows_leader = note.flags & CANDIDATE_FOLLOWS_LEADER,
+        .pause_revision = pause.revision,
+        .is_stopping = c.is_asked_to_yield || note.flags & CANDIDATE_STOPPING};
 }
 
 /* ---- For clients ---- */
 
-static void put_member(struct jw *j, const struct node *node, raft_id id)
+static void put_member_fields(struct jw *j, const struct node *node, raft_id id)
 {
     const char *name = id ? node_member_name(node, id) : "";
 
@@ -83,67 +85,68 @@ static void put_member(struct jw *j, const struct node *node, raft_id id)
     if (name[0]) {
         jw_str(j, "member_name", name);
     }
-    jw_flag(j, "has_namesake", id && node_name_is_ambiguous(node, id));
+    jw_bool_if_true(j, "has_namesake", id && node_name_is_ambiguous(node, id));
 }
 
 void lock_put_pause(struct jw *j, const struct node *node, struct cursor name)
 {
     const struct state *state = node_state(node);
-    const struct pause pause = pauses_find(state, name);
+    const struct lock_pause pause = pauses_find(state, name);
 
     if (pause.revision) {
-        const uint64_t holder = state_lock_queue(state, name.data, name.left).first.lease;
+        const uint64_t holder = state_lock_queue(state, name.data, name.left).holder.lease;
 
-        jw_flag(j, "down", lock_flags_of(state, name, holder).is_down);
+        jw_bool_if_true(j, "down", lock_read_flags(state, name, holder).is_down_while_paused);
         jw_object(j, "paused");
-        put_member(j, node, pause.member);
-        jw_u64(j, "since_ms", pause.since_ms);
-        if (pause.last) {
+        put_member_fields(j, node, pause.pinned_member);
+        jw_u64(j, "since_ms", pause.paused_at_ms);
+        if (pause.last_holder_member) {
             jw_object(j, "last");
-            put_member(j, node, pause.last);
+            put_member_fields(j, node, pause.last_holder_member);
             jw_object_end(j);
         }
         jw_object_end(j);
     }
 }
 
-void lock_put_flags(struct jw *j, const struct node *node, const struct lock_flags *flags)
+void lock_put_flags(struct jw *j, const struct node *node, const struct lock_candidate_state *flags)
 {
-    put_member(j, node, flags->member);
-    jw_flag(j, "evicted", flags->is_evicted);
-    jw_flag(j, "stopping", flags->is_stopping);
-    jw_flag(j, "starting", flags->is_starting);
-    jw_flag(j, "failing", flags->is_failing);
-    jw_flag(j, "stuck", flags->is_stuck);
-    jw_flag(j, "follows_leader", flags->follows_leader);
+    put_member_fields(j, node, flags->member);
+    jw_bool_if_true(j, "evicted", flags->is_evicted);
+    jw_bool_if_true(j, "stopping", flags->is_stopping);
+    jw_bool_if_true(j, "starting", flags->is_starting);
+    jw_bool_if_true(j, "failing", flags->is_failing);
+    jw_bool_if_true(j, "stuck", flags->is_stuck);
+    jw_bool_if_true(j, "follows_leader", flags->follows_leader);
 }
 
-void lock_put_since(struct jw *j, const struct lock_history *history, const struct state_kv *holder)
+void lock_put_held_since(struct jw *j, const struct lock_history *history,
+                         const struct state_kv *holder)
 {
-    const struct lock_record *record = lock_history_of(history, holder);
+    const struct lock_record *record = lock_history_find_by_holder(history, holder);
 
     if (!record) {
         jw_null(j, "since_ms");
         return;
     }
-    jw_u64(j, "since_ms", record->since_ms);
-    jw_flag(j, "since_bound", record->cause == LOCK_CAUSE_UNSEEN);
+    jw_u64(j, "since_ms", record->changed_at_ms);
+    jw_bool_if_true(j, "since_bound", record->cause == LOCK_CAUSE_UNSEEN);
 }
 
-static void put_fields(struct jw *j, const struct node *node, const struct blob *name,
-                       const struct state_kv *holder, bool is_for_candidate)
+static void put_holder_fields(struct jw *j, const struct node *node, const struct blob *name,
+                              const struct state_kv *holder, bool is_for_candidate)
 {
-    jw_bytes(j, "name", name->data, name->size);
+    jw_str_or_base64(j, "name", name->data, name->size);
     if (holder->lease) {
-        struct lock_flags flags =
-            lock_flags_of(node_state(node), cursor_over(name->data, name->size), holder->lease);
+        struct lock_candidate_state flags =
+            lock_read_flags(node_state(node), cursor_over(name->data, name->size), holder->lease);
 
-        flags.is_stopping = is_for_candidate ? flags.is_asked : flags.is_stopping;
-        jw_bytes(j, "value", holder->value, holder->value_size);
+        flags.is_stopping = is_for_candidate ? flags.is_asked_to_step_down : flags.is_stopping;
+        jw_str_or_base64(j, "value", holder->value, holder->value_size);
         native_report_lease_id(j, "lease", holder->lease);
         jw_u64(j, "fence", holder->create_revision);
         lock_put_flags(j, node, &flags);
-        lock_put_since(j, node_lock_history(node), holder);
+        lock_put_held_since(j, node_lock_history(node), holder);
     } else {
         jw_null(j, "value");
         jw_null(j, "lease");
@@ -152,25 +155,25 @@ static void put_fields(struct jw *j, const struct node *node, const struct blob 
     lock_put_pause(j, node, cursor_over(name->data, name->size));
 }
 
-void lock_put_fields(struct jw *j, const struct node *node, const struct blob *name,
-                     const struct state_kv *holder)
+void lock_put_holder_fields(struct jw *j, const struct node *node, const struct blob *name,
+                            const struct state_kv *holder)
 {
-    put_fields(j, node, name, holder, false);
+    put_holder_fields(j, node, name, holder, false);
 }
 
 void lock_put_fields_for_candidate(struct jw *j, const struct node *node, const struct blob *name,
                                    const struct state_kv *holder)
 {
-    put_fields(j, node, name, holder, true);
+    put_holder_fields(j, node, name, holder, true);
 }
 
-void lock_report(struct buf *out, const struct node *node, const struct blob *name,
-                 const struct state_kv *holder)
+void lock_write_holder_json(struct buf *out, const struct node *node, const struct blob *name,
+                            const struct state_kv *holder)
 {
     struct jw j = jw_begin(out);
 
     jw_object(&j, NULL);
-    lock_put_fields(&j, node, name, holder);
+    lock_put_holder_fields(&j, node, name, holder);
     jw_object_end(&j);
 }
 
@@ -200,26 +203,26 @@ static bool has_word(struct cursor words, struct cursor word)
 
 /* Appends the addresses and units that the candidate `n` has and `other` lacks. It appends nothing
  * if those of `other` are unknown, because a client leaves out a list that is too long. */
-static void put_surplus(const struct status_record *n, const struct status_record *other,
-                        struct buf *out)
+static void put_extra_setup_parts(const struct status_record *n, const struct status_record *other,
+                                  struct buf *out)
 {
-    for (struct cursor words = n->setup_parts;
-         words.left && (other->setup_parts.left || !other->setup_hash);) {
+    for (struct cursor words = n->setup_description;
+         words.left && (other->setup_description.left || !other->setup_hash);) {
         const struct cursor word = take_word(&words);
 
-        if (!has_word(other->setup_parts, word)) {
+        if (!has_word(other->setup_description, word)) {
             buf_printf(out, "%s%.*s", out->size ? " " : "", (int)word.left, word.data);
         }
     }
 }
 
-void lock_put_difference(struct jw *j, const char *key, const struct status_record *own,
-                         const struct status_record *of_holder)
+void lock_put_setup_difference(struct jw *j, const char *key, const struct status_record *own,
+                               const struct status_record *of_holder)
 {
     struct buf has = BUF_INIT, lacks = BUF_INIT, text = BUF_INIT;
 
-    put_surplus(own, of_holder, &has);
-    put_surplus(of_holder, own, &lacks);
+    put_extra_setup_parts(own, of_holder, &has);
+    put_extra_setup_parts(of_holder, own, &lacks);
     if (own->setup_hash == of_holder->setup_hash) {
         buf_put_str(&text, "it has the holder's units in another order");
     } else if (has.size && lacks.size) {
@@ -240,21 +243,22 @@ void lock_put_difference(struct jw *j, const char *key, const struct status_reco
 
 /* ---- Host names ---- */
 
-static char other_form(char c)
+static char uppercase_or_slash(char c)
 {
     return (char)(c >= 'a' && c <= 'z' ? c - 'a' + 'A' : c == '.' ? '/' : c);
 }
 
-static bool begins_a_name(const struct state *state, const char *name, size_t size,
-                          struct state_lock_queue *line)
+static bool is_lock_name_prefix(const struct state *state, const char *name, size_t size,
+                                struct state_lock_queue *line)
 {
-    return state_lock_queue_from(state, name, size, line) && line->name_size >= size &&
-           memcmp(line->first.key, name, size) == 0;
+    return state_first_lock_queue_from(state, name, size, line) && line->name_size >= size &&
+           memcmp(line->holder.key, name, size) == 0;
 }
 
 /* Finds the lock that matches a host name, by a depth-first search that follows only the prefixes
  * of existing names. */
-int lock_name_find(const struct state *state, const char *folded, struct state_lock_queue *out)
+int lock_find_by_host_name(const struct state *state, const char *folded,
+                           struct state_lock_queue *out)
 {
     char name[STATE_NAME_MAX];
     size_t size = strlen(folded), at = 0;
@@ -262,7 +266,7 @@ int lock_name_find(const struct state *state, const char *folded, struct state_l
     rd_assert(size > 0 && size <= sizeof name);
     name[0] = folded[0];
     for (int step = 0; step < LOCK_NAME_STEPS_MAX; step++) {
-        bool exists = begins_a_name(state, name, at + 1, out);
+        bool exists = is_lock_name_prefix(state, name, at + 1, out);
 
         if (exists && at + 1 < size) {
             at++;
@@ -272,29 +276,29 @@ int lock_name_find(const struct state *state, const char *folded, struct state_l
         if (exists && out->name_size == size) {
             return 0;
         }
-        for (; name[at] == other_form(folded[at]); at--) {
+        for (; name[at] == uppercase_or_slash(folded[at]); at--) {
             if (at == 0) {
                 return -RD_ENOT_FOUND;
             }
         }
-        name[at] = other_form(folded[at]);
+        name[at] = uppercase_or_slash(folded[at]);
     }
     return -RD_ETOO_LARGE;
 }
 
-static bool is_form_of(char c, char folded)
+static bool matches_folded_char(char c, char folded)
 {
-    return c == folded || c == other_form(folded);
+    return c == folded || c == uppercase_or_slash(folded);
 }
 
-static bool ends_with(const char *name, size_t size, const char *folded)
+static bool ends_with_host_suffix(const char *name, size_t size, const char *folded)
 {
     size_t left = strlen(folded);
 
-    for (; left && size && is_form_of(name[size - 1], folded[left - 1]); left--) {
+    for (; left && size && matches_folded_char(name[size - 1], folded[left - 1]); left--) {
         size--;
     }
-    return !left && size && is_form_of(name[size - 1], '.');
+    return !left && size && matches_folded_char(name[size - 1], '.');
 }
 
 bool lock_name_may_end_with(const struct state *state, const char *folded)
@@ -305,11 +309,11 @@ bool lock_name_may_end_with(const struct state *state, const char *folded)
     if (state_lock_queue_count(state) > LOCK_NAME_SCAN_MAX) {
         return true;
     }
-    for (size_t size = 0; state_lock_queue_from(state, name, size, &line);
+    for (size_t size = 0; state_first_lock_queue_from(state, name, size, &line);
          size = line.name_size + 1U) {
-        memcpy(name, line.first.key, line.name_size);
+        memcpy(name, line.holder.key, line.name_size);
         name[line.name_size] = 0; /* the lowest name after this one */
-        if (ends_with(name, line.name_size, folded)) {
+        if (ends_with_host_suffix(name, line.name_size, folded)) {
             return true;
         }
     }

@@ -38,34 +38,34 @@ enum native_op {
 };
 extern const struct method native_methods[NATIVE_OPS];
 
-struct native_options { /* what the admin protocol has no field for */
-    uint64_t wait_ms;   /* how long to wait for a lock */
-    uint32_t beat_ms;   /* interval of a stream's heartbeats; 0 for none */
-    bool is_raw;        /* the answer is the value of the key instead of JSON */
-    bool is_http;       /* the request has come by a path under /v1/ */
+struct native_options {    /* what the admin protocol has no field for */
+    uint64_t lock_wait_ms; /* how long to wait for a lock */
+    uint32_t heartbeat_ms; /* interval of a stream's heartbeats; 0 for none */
+    bool wants_raw_value;  /* the answer is the value of the key instead of JSON */
+    bool is_http;          /* the request has come by a path under /v1/ */
 };
 
 /* Creates a call for a native request, as call_new() does. The request must have passed the check
  * of its operation (request.h), and the call takes over its blobs. The sink gets each answer as a
- * struct buf, and each message as a struct native_news. After a get or a put, the call's
+ * struct buf, and each message as a struct native_stream_update. After a get or a put, the call's
  * `result.revision` is the mod_revision of the key. */
-struct call *native_call(struct frontend *frontend, const struct method *method,
-                         struct admin_request *request, const struct native_options *options,
-                         const struct sink *sink, void *client);
+struct call *native_call_new(struct frontend *frontend, const struct method *method,
+                             struct admin_request *request, const struct native_options *options,
+                             const struct call_transport *sink, void *client);
 
-enum native_topic {
+enum native_update_kind {
     NATIVE_NEWS_BEGUN,   /* the watch of keys is open */
     NATIVE_NEWS_CHANGES, /* at least one event */
     NATIVE_NEWS_HOLDER,
     NATIVE_NEWS_NOTHING, /* a heartbeat, or only a later revision */
 };
 
-struct native_news {
-    enum native_topic topic;
+struct native_stream_update {
+    enum native_update_kind kind;
     uint64_t revision; /* the client has all changes up to this one. 0 in the stream of a lock */
     const struct watch_event *events;
     uint32_t events_count;
-    const struct buf *holder; /* JSON */
+    const struct buf *holder_json; /* JSON */
 };
 
 #endif

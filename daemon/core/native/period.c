@@ -32,18 +32,18 @@ static uint64_t period_end(uint64_t every_ms, uint64_t time)
                     : month_end(time);
 }
 
-static uint64_t slack_of(uint64_t every_ms)
+static uint64_t timer_slack_ms(uint64_t every_ms)
 {
     return min_u64(SHORTEST(every_ms) / 4, SLACK_MS_MAX);
 }
 
 /* Returns the shortest possible time between the timers of two consecutive periods. */
-static uint64_t shortest_gap(uint64_t every_ms)
+static uint64_t shortest_timer_gap_ms(uint64_t every_ms)
 {
-    return every_ms - 2 * slack_of(every_ms);
+    return every_ms - 2 * timer_slack_ms(every_ms);
 }
 
-static bool is_far_after(uint64_t time, uint64_t earlier, uint64_t every_ms)
+static bool is_over_a_period_later(uint64_t time, uint64_t earlier, uint64_t every_ms)
 {
     return time > earlier + LONGEST(every_ms) + CLOCKS_APART_MS;
 }
@@ -51,65 +51,71 @@ static bool is_far_after(uint64_t time, uint64_t earlier, uint64_t every_ms)
 /* Returns true if `fired` comes from a clock that is far from that of the last run. A clock that is
  * ahead cannot be distinguished from a long pause of the job, unless `last->ahead` has recorded
  * it. */
-static bool is_other_clock(const struct run_times *last, uint64_t every_ms, uint64_t fired)
+static bool is_clock_skewed(const struct job_run_times *last, uint64_t every_ms, uint64_t fired)
 {
-    return is_far_after(last->fired, fired, every_ms) ||
-           (last->ahead_clock_at && !is_far_after(last->ahead_clock_at, fired, every_ms) &&
-            is_far_after(fired, last->fired, every_ms));
+    return is_over_a_period_later(last->timer_fired_at, fired, every_ms) ||
+           (last->fast_clock_last_time &&
+            !is_over_a_period_later(last->fast_clock_last_time, fired, every_ms) &&
+            is_over_a_period_later(fired, last->timer_fired_at, every_ms));
 }
 
-static enum period_decision evaluate_by_age(const struct run_times *last, uint64_t every_ms,
-                                            uint64_t fired, struct run_times *next)
+static enum period_decision evaluate_with_clock_skew(const struct job_run_times *last,
+                                                     uint64_t every_ms, uint64_t fired,
+                                                     struct job_run_times *next)
 {
-    const bool is_ahead = fired > last->fired;
+    const bool is_ahead = fired > last->timer_fired_at;
     const bool has_waited = last->skew_seen_at &&
-                            !is_far_after(last->skew_seen_at, fired, every_ms) &&
+                            !is_over_a_period_later(last->skew_seen_at, fired, every_ms) &&
                             fired <= last->skew_seen_at + LONGEST(every_ms) + RAREST_TIMER_MS;
 
-    if (has_waited && fired >= last->skew_seen_at + shortest_gap(LONGEST(every_ms))) {
-        next->ahead_clock_at = is_ahead ? 0 : last->fired;
-        next->changed_clock = true;
+    if (has_waited && fired >= last->skew_seen_at + shortest_timer_gap_ms(LONGEST(every_ms))) {
+        next->fast_clock_last_time = is_ahead ? 0 : last->timer_fired_at;
+        next->follows_clock_jump = true;
         return PERIOD_DUE;
     }
     *next = *last;
     if (!has_waited) {
         next->skew_seen_at = fired;
-        next->ahead_clock_at = is_ahead ? fired : last->ahead_clock_at;
+        next->fast_clock_last_time = is_ahead ? fired : last->fast_clock_last_time;
     }
     return PERIOD_OTHER_CLOCK;
 }
 
-static enum period_decision evaluate_by_period(const struct run_times *last, uint64_t every_ms,
-                                               uint64_t fired, struct run_times *next)
+static enum period_decision evaluate_by_period(const struct job_run_times *last, uint64_t every_ms,
+                                               uint64_t fired, struct job_run_times *next)
 {
-    const uint64_t slack = slack_of(every_ms), end = period_end(every_ms, last->counts_at);
-    const uint64_t pause = last->changed_clock ? shortest_gap(SHORTEST(every_ms)) : 2 * slack;
+    const uint64_t slack = timer_slack_ms(every_ms),
+                   end = period_end(every_ms, last->time_in_period);
+    const uint64_t pause =
+        last->follows_clock_jump ? shortest_timer_gap_ms(SHORTEST(every_ms)) : 2 * slack;
 
-    if (fired >= last->fired + pause && fired + slack >= end) {
-        next->counts_at = mono_later(fired, end);
-        next->ahead_clock_at = fired < last->ahead_clock_at ? last->ahead_clock_at : 0;
+    if (fired >= last->timer_fired_at + pause && fired + slack >= end) {
+        next->time_in_period = mono_later(fired, end);
+        next->fast_clock_last_time =
+            fired < last->fast_clock_last_time ? last->fast_clock_last_time : 0;
         return PERIOD_DUE;
     }
     *next = *last;
     next->skew_seen_at = 0;
     const bool is_of_earlier_period =
-        period_end(every_ms, fired) < end && fired + 2 * slack <= last->fired;
+        period_end(every_ms, fired) < end && fired + 2 * slack <= last->timer_fired_at;
     return is_of_earlier_period ? PERIOD_DONE : PERIOD_DUE_AGAIN;
 }
 
-bool period_is_near(const struct run_times *last, uint64_t every_ms, uint64_t fired)
+bool period_is_clock_plausible(const struct job_run_times *last, uint64_t every_ms, uint64_t fired)
 {
-    return !last->skew_seen_at && !is_far_after(fired, last->fired, every_ms) &&
-           !is_far_after(last->fired, fired, every_ms);
+    return !last->skew_seen_at && !is_over_a_period_later(fired, last->timer_fired_at, every_ms) &&
+           !is_over_a_period_later(last->timer_fired_at, fired, every_ms);
 }
 
-enum period_decision period_evaluate(const struct run_times *last, uint64_t every_ms,
-                                     uint64_t fired, struct run_times *next)
+enum period_decision period_evaluate(const struct job_run_times *last, uint64_t every_ms,
+                                     uint64_t fired, struct job_run_times *next)
 {
-    *next = (struct run_times){.fired = fired, .counts_at = fired};
+    *next = (struct job_run_times){.timer_fired_at = fired, .time_in_period = fired};
     if (!last) {
         return PERIOD_DUE;
     }
-    return is_other_clock(last, every_ms, fired) ? evaluate_by_age(last, every_ms, fired, next)
-                                                 : evaluate_by_period(last, every_ms, fired, next);
+    return is_clock_skewed(last, every_ms, fired)
+               ? evaluate_with_clock_skew(last, every_ms, fired, next)
+               : evaluate_by_period(last, every_ms, fired, next);
 }

@@ -27,10 +27,10 @@ enum period_decision {
  * UTC. `last` is NULL if the job has never run. `next` gets the times to store, with the new run if
  * one is due. After PERIOD_OTHER_CLOCK they belong to the last run, and are stored if `waits` has
  * changed. */
-enum period_decision period_evaluate(const struct run_times *last, uint64_t every_ms,
-                                     uint64_t fired, struct run_times *next);
+enum period_decision period_evaluate(const struct job_run_times *last, uint64_t every_ms,
+                                     uint64_t fired, struct job_run_times *next);
 /* Returns true if `fired` is so close to the last run that it cannot come from a very different
  * clock, and no client with such a clock is waiting. */
-bool period_is_near(const struct run_times *last, uint64_t every_ms, uint64_t fired);
+bool period_is_clock_plausible(const struct job_run_times *last, uint64_t every_ms, uint64_t fired);
 
 #endif

@@ -5,32 +5,32 @@
 #include "core/call/calls.h"
 #include "core/native/handlers.h"
 
-struct native *native_of(const struct call *call)
+struct native_call_state *native_state(const struct call *call)
 {
-    return call->own;
+    return call->handler_state;
 }
 
 struct admin_request *native_request(const struct call *call)
 {
-    return &native_of(call)->request;
+    return &native_state(call)->request;
 }
 
-void native_draw_lease(struct call *call)
+void native_assign_new_lease_id(struct call *call)
 {
     struct admin_request *r = native_request(call);
 
     if (r->ttl_ms) {
-        r->lease = call->lease = call_draw_lease(call);
-        call->grants = true;
-        r->ttl_ms = node_lease_ttl_s(call->calls->config.node, r->ttl_ms) * 1000;
+        r->lease = call->lease = call_random_lease_id(call);
+        call->write_grants_lease = true;
+        r->ttl_ms = node_round_lease_ttl_s(call->calls->config.node, r->ttl_ms) * 1000;
     }
 }
 
 void native_reply(struct call *call)
 {
-    const struct buf *text = &call->calls->text;
+    const struct buf *text = &call->calls->shared_text_buffer;
 
-    if (call->sink->fits(call->client, text->size)) {
+    if (call->sink->has_space_for_answer(call->client, text->size)) {
         call_reply(call, text);
     } else {
         call_fail(call, -RD_ETOO_MANY, "too many large answers are unread: try again");
@@ -39,25 +39,25 @@ void native_reply(struct call *call)
 
 /* ---- Writes ---- */
 
-bool native_record_release(struct call *call, const struct state_kv *kv)
+bool native_record_released_lock(struct call *call, const struct state_kv *kv)
 {
-    uint16_t prefix_size = state_candidate_prefix(kv);
+    uint16_t prefix_size = state_candidate_prefix_size(kv);
     struct state_kv ahead;
 
     if (prefix_size && !state_candidate_before(call_state(call), kv->key, kv->key_size, &ahead)) {
-        native_of(call)->released = blob_copy(kv->key, prefix_size - 1U);
+        native_state(call)->released_lock_name = blob_copy(kv->key, prefix_size - 1U);
     }
-    return native_of(call)->released != NULL;
+    return native_state(call)->released_lock_name != NULL;
 }
 
-void native_reply_released(struct call *call)
+void native_reply_with_release(struct call *call)
 {
-    const struct blob *name = native_of(call)->released;
+    const struct blob *name = native_state(call)->released_lock_name;
 
     if (name) {
-        struct jw j = jw_reopen(&call->calls->text);
+        struct jw j = jw_reopen_object(&call->calls->shared_text_buffer);
 
-        jw_bytes(&j, "released", name->data, name->size);
+        jw_str_or_base64(&j, "released", name->data, name->size);
         jw_object_end(&j);
     }
     native_reply(call);
@@ -65,17 +65,17 @@ void native_reply_released(struct call *call)
 
 static void write_after_read(struct call *call)
 {
-    if (native_of(call)->refuses(call)) {
-        (void)call_failed(call);
+    if (native_state(call)->check_refuses_write(call)) {
+        (void)call_end_if_failed(call);
     } else {
-        native_of(call)->write(call);
+        native_state(call)->write_step(call);
     }
 }
 
-void native_write_unless(struct call *call, native_refusal_fn *refuses, call_step *write)
+void native_write_unless_refused(struct call *call, native_refusal_fn *refuses, call_step *write)
 {
-    native_of(call)->refuses = refuses;
-    native_of(call)->write = write;
+    native_state(call)->check_refuses_write = refuses;
+    native_state(call)->write_step = write;
     if (refuses(call)) {
         call_read(call, write_after_read);
     } else {
@@ -85,7 +85,7 @@ void native_write_unless(struct call *call, native_refusal_fn *refuses, call_ste
 
 /* Returns true, and sets the call's error to "no such lease", if the cluster is at level 1. That
  * level has no leases, and a wrong id must not raise the level. */
-bool native_lacks_leases(struct call *call)
+bool native_leases_unsupported(struct call *call)
 {
     if (state_level(call_state(call)) > 1) {
         return false;
@@ -99,19 +99,20 @@ bool native_lacks_leases(struct call *call)
 
 void native_send_heartbeat(struct call *call, uint64_t revision)
 {
-    struct native *own = native_of(call);
+    struct native_call_state *own = native_state(call);
 
     own->last_sent = revision ? revision : own->last_sent;
-    call_send(call, &(struct native_news){.topic = NATIVE_NEWS_NOTHING, .revision = revision});
+    call_send(call,
+              &(struct native_stream_update){.kind = NATIVE_NEWS_NOTHING, .revision = revision});
 }
 
 void native_wait_for_changes(struct call *call, uint64_t revision, call_step *next)
 {
-    struct native *own = native_of(call);
+    struct native_call_state *own = native_state(call);
 
-    if (own->options.beat_ms && call->calls->now >= own->beat_at) {
-        own->beat_at = call->calls->now + own->options.beat_ms;
+    if (own->options.heartbeat_ms && call->calls->now >= own->next_heartbeat_at) {
+        own->next_heartbeat_at = call->calls->now + own->options.heartbeat_ms;
         native_send_heartbeat(call, revision);
     }
-    call_sleep(call, own->options.beat_ms ? own->beat_at : UINT64_MAX, next);
+    call_sleep(call, own->options.heartbeat_ms ? own->next_heartbeat_at : UINT64_MAX, next);
 }

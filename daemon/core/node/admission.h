@@ -10,7 +10,7 @@ struct node;
 /* Returns the tombstone of the hello's sender if its removal is committed, or else NULL. Also
  * returns NULL while this leader still sends it the log, from which it learns which of its clients'
  * writes were applied. */
-const struct raft_tombstone *admission_removal(const struct node *n,
-                                               const struct peer_hello *hello);
+const struct raft_tombstone *admission_find_tombstone(const struct node *n,
+                                                      const struct peer_hello *hello);
 
 #endif

@@ -12,6 +12,6 @@ struct node;
 void core_step(struct node *n, const struct raft_event *event);
 /* Returns true if this node leads, has committed in its term, and has no membership change or
  * handover under way. */
-bool core_may_change(const struct node *n);
+bool core_may_change_members(const struct node *n);
 
 #endif

@@ -6,19 +6,20 @@
 
 struct peer_host peer_host_aged(struct peer_host host, mono_ms ms)
 {
-    const bool is_remembered = host.failures && host.failed_ms_ago + ms < APPLICATION_MEMORY_MS;
+    const bool is_remembered =
+        host.app_failure_count && host.failed_ms_ago + ms < APPLICATION_MEMORY_MS;
 
-    host.failures = is_remembered ? host.failures : 0;
+    host.app_failure_count = is_remembered ? host.app_failure_count : 0;
     host.failed_ms_ago = is_remembered ? (uint32_t)(host.failed_ms_ago + ms) : 0;
     return host;
 }
 
-uint64_t peer_host_count(struct peer_host host, enum application_rank end)
+uint64_t peer_host_count_applications(struct peer_host host, enum application_rank end)
 {
     uint64_t count = 0;
 
     for (uint32_t rank = 0; rank < end; rank++) {
-        count += host.applications[rank];
+        count += host.app_counts_by_rank[rank];
     }
     return count;
 }
@@ -56,12 +57,13 @@ uint32_t application_unnamed_max(enum application_rank rank)
 
 bool application_key_equal(const struct application_key *a, const struct application_key *b)
 {
-    return a->kind == b->kind && a->number == b->number && strcmp(a->name, b->name) == 0;
+    return a->kind == b->kind && a->unnamed_index == b->unnamed_index &&
+           strcmp(a->name, b->name) == 0;
 }
 
 uint32_t application_key_hash(const struct application_key *key)
 {
-    return crc32c(1 + key->kind * APPLICATION_NUMBERS_MAX + key->number, key->name,
+    return crc32c(1 + key->kind * APPLICATION_NUMBERS_MAX + key->unnamed_index, key->name,
                   strlen(key->name));
 }
 
@@ -76,7 +78,8 @@ struct application_label application_label(const struct application_key *key)
     if (key->kind == KIND_NAMED) {
         memcpy(label.text, key->name, sizeof label.text);
     } else {
-        (void)snprintf(label.text, sizeof label.text, "(%s %u)", kinds[key->kind], key->number + 1);
+        (void)snprintf(label.text, sizeof label.text, "(%s %u)", kinds[key->kind],
+                       key->unnamed_index + 1);
     }
     return label;
 }
@@ -89,29 +92,29 @@ bool application_list_includes(const struct application_list *list,
             return true;
         }
     }
-    return !list->is_set;
+    return !list->is_configured;
 }
 
-const struct instance_status instance_status_empty = {.since_ms = APPLICATION_NEVER,
-                                                      .gone_ms = APPLICATION_NEVER,
-                                                      .lost_ms = APPLICATION_NEVER,
-                                                      .failed_ms = APPLICATION_NEVER,
+const struct instance_status instance_status_empty = {.connected_ms_ago = APPLICATION_NEVER,
+                                                      .last_worked_ms_ago = APPLICATION_NEVER,
+                                                      .lost_ms_ago = APPLICATION_NEVER,
+                                                      .failed_ms_ago = APPLICATION_NEVER,
                                                       .check_failing_ms = APPLICATION_NEVER};
 
-static uint32_t aged(uint32_t age_ms, mono_ms ms)
+static uint32_t add_to_age(uint32_t age_ms, mono_ms ms)
 {
     return age_ms == APPLICATION_NEVER ? age_ms
                                        : (uint32_t)min_u64(age_ms + ms, APPLICATION_LONG_AGO);
 }
 
-void instance_status_age(struct instance_status *c, mono_ms ms)
+void instance_status_add_age(struct instance_status *c, mono_ms ms)
 {
-    c->since_ms = aged(c->since_ms, ms);
-    c->gone_ms = aged(c->gone_ms, ms);
-    c->lost_ms = aged(c->lost_ms, ms);
-    c->failed_ms = aged(c->failed_ms, ms);
-    c->check_failing_ms = aged(c->check_failing_ms, ms);
-    c->suspect_ms -= (uint32_t)min_u64(c->suspect_ms, ms);
-    c->failures = c->suspect_ms ? c->failures : 0;
-    c->crashes = c->suspect_ms || c->lost_ms < APPLICATION_MEMORY_MS ? c->crashes : 0;
+    c->connected_ms_ago = add_to_age(c->connected_ms_ago, ms);
+    c->last_worked_ms_ago = add_to_age(c->last_worked_ms_ago, ms);
+    c->lost_ms_ago = add_to_age(c->lost_ms_ago, ms);
+    c->failed_ms_ago = add_to_age(c->failed_ms_ago, ms);
+    c->check_failing_ms = add_to_age(c->check_failing_ms, ms);
+    c->suspect_left_ms -= (uint32_t)min_u64(c->suspect_left_ms, ms);
+    c->failures = c->suspect_left_ms ? c->failures : 0;
+    c->crashes = c->suspect_left_ms || c->lost_ms_ago < APPLICATION_MEMORY_MS ? c->crashes : 0;
 }

@@ -33,9 +33,10 @@ enum {
 struct peer_host {
     uint16_t is_reported; /* false until the member has reported */
     bool is_drained;
-    bool has_exec; /* a holder, such as raftctl exec, waits for a claim there or has one */
-    uint32_t applications[APPLICATION_RANKS];
-    uint32_t failures; /* the number of terms in which an application has recently failed there */
+    bool has_holder; /* a holder, such as raftctl exec, waits for a claim there or has one */
+    uint32_t app_counts_by_rank[APPLICATION_RANKS];
+    uint32_t
+        app_failure_count; /* the number of terms in which an application has recently failed there */
     uint32_t failed_ms_ago; /* age of the last failure; 0 without failures */
     uint32_t priority;      /* 1 + [node] priority; 0: not reported yet */
 };
@@ -48,34 +49,34 @@ static inline uint32_t peer_host_priority(struct peer_host host)
 /* Returns `host` as it is `ms` milliseconds later. Failures that are too old are forgotten. */
 struct peer_host peer_host_aged(struct peer_host host, mono_ms ms);
 /* Returns the number of the host's applications whose rank comes before `end`. */
-uint64_t peer_host_count(struct peer_host host, enum application_rank end);
+uint64_t peer_host_count_applications(struct peer_host host, enum application_rank end);
 
 struct application { /* an instance on this host */
     bool is_exec;
     enum application_rank rank;
     /* time within which an exec stops on request; 0 if it does not stop on request */
-    uint32_t grace_ms;
+    uint32_t stop_grace_ms;
     const char *name; /* NULL or empty if it has no name. Only node_application_begin() reads it */
-    uint32_t command; /* a hash of an exec's command line; 0 if not reported */
-    uint32_t user;    /* an exec's uid. All streams together count as one more user */
-    uint32_t pid;     /* an exec's process id; 0 if unknown */
-    bool is_present;
+    uint32_t command_hash; /* a hash of an exec's command line; 0 if not reported */
+    uint32_t user;         /* an exec's uid. All streams together count as one more user */
+    uint32_t pid;          /* an exec's process id; 0 if unknown */
+    bool is_connected;
     bool is_ignored;  /* another user had its name when it connected */
     bool is_starting; /* set by node_application_set_starting() */
     bool has_failed_check;
     bool has_end_cause; /* the reason why its run ends is known */
-    uint32_t record;
-    uint64_t serial; /* grows with each instance that connects to this process */
-    mono_ms since;
+    uint32_t record_index;
+    uint64_t connect_serial; /* grows with each instance that connects to this process */
+    mono_ms connected_at;
     /* The caller sets these at each `hold`: */
-    uint32_t start_ms; /* time that it has to pass its check; 0 if not reported */
-    mono_ms asked_at;
+    uint32_t start_timeout_ms; /* time that it has to pass its check; 0 if not reported */
+    mono_ms claim_requested_at;
     bool has_claim;
     /* Only the daemon uses these: */
-    uint64_t client;    /* the number of its connection */
-    bool is_privileged; /* its user is privileged, whatever its rank is */
-    bool had_claim;     /* it got a claim at some `hold`, so a release is pending */
-    bool delays_stop;   /* raftd is stopping, and gives its program the long grace */
+    uint64_t connection_id;  /* the number of its connection */
+    bool is_privileged;      /* its user is privileged, whatever its rank is */
+    bool had_claim;          /* it got a claim at some `hold`, so a release is pending */
+    bool delays_daemon_stop; /* raftd is stopping, and gives its program the long grace */
 };
 
 enum application_end { APPLICATION_FINISHED, APPLICATION_STOPPED, APPLICATION_FAILED };
@@ -167,8 +168,9 @@ enum voter_verdict {
 
 struct peer_verdict { /* a verdict as the leader reports it */
     enum voter_verdict verdict;
-    uint32_t subject; /* application_key_hash() of the application that it is about; 0: none */
-    uint32_t wait_ms; /* time until the verdict ends by itself; 0 if unknown */
+    uint32_t
+        application_hash; /* application_key_hash() of the application that it is about; 0: none */
+    uint32_t expires_in_ms; /* time until the verdict ends by itself; 0 if unknown */
 };
 
 /* Instances without a name are numbered, separately for each kind. The enum's values are in the
@@ -182,7 +184,7 @@ uint32_t application_unnamed_max(enum application_rank rank);
 
 struct application_key {
     enum application_kind kind;
-    uint32_t number; /* among those of its kind, from 0 */
+    uint32_t unnamed_index; /* among those of its kind, from 0 */
     char name[APPLICATION_NAME_SIZE];
 };
 bool application_key_equal(const struct application_key *a, const struct application_key *b);
@@ -204,40 +206,42 @@ bool application_list_includes(const struct application_list *list,
 struct instance_status {
     /* Ages, or APPLICATION_NEVER: */
     /* since it connected; on the leader, at most since that member became leader */
-    uint32_t since_ms;
-    uint32_t gone_ms; /* since the end of the last instance for which instance_works() held */
-    uint32_t lost_ms, failed_ms;
+    uint32_t connected_ms_ago;
+    uint32_t
+        last_worked_ms_ago; /* since the end of the last instance for which instance_works() held */
+    uint32_t lost_ms_ago, failed_ms_ago;
     /* since the first of the failed checks that end its current or last instance */
     uint32_t check_failing_ms;
 
     /* remaining time for which it is suspect, after a failure or a second loss */
-    uint32_t suspect_ms;
+    uint32_t suspect_left_ms;
     uint32_t failures; /* the terms with a failure or second loss, while it is suspect */
     /* instances that have ended by themselves since one last ran long enough on the leader */
     uint32_t crashes;
     /* completed runs of a job in this leadership; on a follower, 1 if its last instance finished */
-    uint32_t finishes;
-    enum handover_reason cause; /* why it last ended in this leadership */
-    bool is_trusted;            /* its last instance belongs to a privileged user */
-    bool is_starting;           /* an instance has not passed its check yet */
-    bool has_crashed;           /* the last program has ended by itself */
+    uint32_t finished_runs;
+    enum handover_reason end_cause; /* why it last ended in this leadership */
+    bool is_privileged;             /* its last instance belongs to a privileged user */
+    bool is_starting;               /* an instance has not passed its check yet */
+    bool has_crashed;               /* the last program has ended by itself */
     bool failed_again; /* it has failed after a move for a priority, and was not repaired */
-    uint32_t start_ms; /* time that a starting instance has to pass its check; 0 if not reported */
+    uint32_t
+        start_timeout_ms; /* time that a starting instance has to pass its check; 0 if not reported */
     /* Its last start on this member failed. Since then it has not run for APPLICATION_LASTS_MS,
      * and no operator has restarted or replaced it. Time alone does not clear this. */
     bool needs_repair;
-    bool has_run; /* an instance was connected while this member led */
+    bool has_run_on_leader; /* an instance was connected while this member led */
     /* Its last instance was an exec that nobody stopped: it failed or lost its claim. Unlike a
      * loss, this also covers an end without a majority or after the leadership. */
-    bool has_given_up;
+    bool has_ended_unrequested;
     uint32_t pid; /* of its last exec, which survives a restart of raftd; 0: not known */
 };
 extern const struct instance_status instance_status_empty;
-void instance_status_age(struct instance_status *c, mono_ms ms);
+void instance_status_add_age(struct instance_status *c, mono_ms ms);
 
 static inline bool instance_is_connected(const struct instance_status *c)
 {
-    return c->since_ms != APPLICATION_NEVER;
+    return c->connected_ms_ago != APPLICATION_NEVER;
 }
 
 /* Returns true if an instance is connected and counts as working. After a loss on a suspect leader,
@@ -245,32 +249,32 @@ static inline bool instance_is_connected(const struct instance_status *c)
 static inline bool instance_works(const struct instance_status *c)
 {
     return instance_is_connected(c) &&
-           !(c->cause && c->suspect_ms && c->since_ms < APPLICATION_LASTS_MS);
+           !(c->end_cause && c->suspect_left_ms && c->connected_ms_ago < APPLICATION_LASTS_MS);
 }
 
 /* Returns true if the first instance is connected and can replace `other`. Any user can claim any
  * name, so only a privileged instance can replace a privileged one. */
-static inline bool instance_replaces(const struct instance_status *instance,
-                                     const struct instance_status *other)
+static inline bool instance_can_replace(const struct instance_status *instance,
+                                        const struct instance_status *other)
 {
-    return instance_is_connected(instance) && (instance->is_trusted || !other->is_trusted);
+    return instance_is_connected(instance) && (instance->is_privileged || !other->is_privileged);
 }
 
-static inline uint32_t instance_ended_ms(const struct instance_status *c)
+static inline uint32_t instance_ended_ms_ago(const struct instance_status *c)
 {
-    return min_u32(c->gone_ms, c->lost_ms);
+    return min_u32(c->last_worked_ms_ago, c->lost_ms_ago);
 }
 
 /* Returns the age of the application's last crash or failure. A later stop does not count. */
-static inline uint32_t instance_crashed_ms(const struct instance_status *c)
+static inline uint32_t instance_crashed_ms_ago(const struct instance_status *c)
 {
-    return c->crashes && c->has_crashed ? c->lost_ms : c->failed_ms;
+    return c->crashes && c->has_crashed ? c->lost_ms_ago : c->failed_ms_ago;
 }
 
 /* Returns true if an instance is connected, or ended so recently that it may be restarting. */
-static inline bool instance_is_recent(const struct instance_status *c)
+static inline bool instance_ran_recently(const struct instance_status *c)
 {
-    return instance_is_connected(c) || instance_ended_ms(c) < APPLICATION_LASTS_MS;
+    return instance_is_connected(c) || instance_ended_ms_ago(c) < APPLICATION_LASTS_MS;
 }
 
 struct application_entry { /* an instance list is a blob of these */

@@ -14,7 +14,7 @@ static struct node_send *sends_add(struct node_sends *s)
 /* Returns true if the acknowledgement `msg` makes the waiting message `old` redundant. A newer
  * acknowledgement includes older ones of the same term, so while a disk hangs only one message per
  * leader waits, and not one per heartbeat. */
-static bool supersedes(const struct node_send *old, raft_id to, const struct peer_msg *msg)
+static bool is_superseded_ack(const struct node_send *old, raft_id to, const struct peer_msg *msg)
 {
     const struct raft_msg *was = &old->msg.raft;
     const struct raft_msg *is = &msg->raft;
@@ -29,7 +29,7 @@ static bool supersedes(const struct node_send *old, raft_id to, const struct pee
 static void hold_for_batch(struct node_sends *s, raft_id to, const struct peer_msg *msg)
 {
     for (uint32_t i = s->count; i > 0 && s->count - i < 8; i--) {
-        if (supersedes(&s->items[i - 1], to, msg)) {
+        if (is_superseded_ack(&s->items[i - 1], to, msg)) {
             s->items[i - 1].msg = *msg;
             return;
         }
@@ -44,7 +44,7 @@ struct peer_msg *output_send(struct node *n, raft_id to)
     struct node_out *out = &n->out;
 
     if (to == n->config.raft.id) {
-        struct node_send *own = sends_add(&n->output.to_self);
+        struct node_send *own = sends_add(&n->held_sends.to_self);
         *own = (struct node_send){.to = to};
         return &own->msg;
     }
@@ -54,44 +54,44 @@ struct peer_msg *output_send(struct node *n, raft_id to)
     return &send->msg;
 }
 
-void output_message(struct node *n, struct raft_out *o)
+void output_raft_message(struct node *n, struct raft_outgoing_msg *o)
 {
     struct peer_msg msg = {.type = PEER_RAFT, .raft = o->msg};
 
     if (!o->after_save) {
         *output_send(n, o->msg.to) = msg;
     } else if (raft_save_blocks_messages(n->raft)) {
-        hold_for_batch(&n->output.for_next_batch, o->msg.to, &msg);
+        hold_for_batch(&n->held_sends.for_next_batch, o->msg.to, &msg);
     } else {
-        rd_assert(n->saving.under_way);
-        hold_for_batch(&n->output.for_current_batch, o->msg.to, &msg);
+        rd_assert(n->batch_write.under_way);
+        hold_for_batch(&n->held_sends.for_current_batch, o->msg.to, &msg);
     }
 }
 
 /* Sends the messages that waited for the batch. Those of an earlier term are dropped, because the
  * entries that they acknowledge may have been replaced before they were written. */
-void output_release(struct node *n)
+void output_release_after_batch(struct node *n)
 {
     const struct raft_view view = core_view(n);
 
-    for (uint32_t i = 0; i < n->output.for_current_batch.count; i++) {
-        struct node_send *s = &n->output.for_current_batch.items[i];
+    for (uint32_t i = 0; i < n->held_sends.for_current_batch.count; i++) {
+        struct node_send *s = &n->held_sends.for_current_batch.items[i];
         if (s->msg.type == PEER_RAFT && s->msg.raft.term < view.term) {
             peer_msg_done(&s->msg);
         } else {
             *output_send(n, s->to) = s->msg;
         }
     }
-    n->output.for_current_batch.count = 0;
+    n->held_sends.for_current_batch.count = 0;
 }
 
 void output_batch_started(struct node *n)
 {
-    struct node_sends empty = n->output.for_current_batch;
+    struct node_sends empty = n->held_sends.for_current_batch;
 
     rd_assert(empty.count == 0);
-    n->output.for_current_batch = n->output.for_next_batch;
-    n->output.for_next_batch = empty;
+    n->held_sends.for_current_batch = n->held_sends.for_next_batch;
+    n->held_sends.for_next_batch = empty;
 }
 
 static void sends_clear(struct node_sends *s)
@@ -113,12 +113,12 @@ void output_free(struct node *n)
     node_out_clear(n);
     mem_free(n->out.sends);
     mem_free(n->out.answers);
-    sends_free(&n->output.for_current_batch);
-    sends_free(&n->output.for_next_batch);
-    sends_free(&n->output.to_self);
+    sends_free(&n->held_sends.for_current_batch);
+    sends_free(&n->held_sends.for_next_batch);
+    sends_free(&n->held_sends.to_self);
 }
 
-void output_fail(struct node *n, int code, const char *why)
+void output_fatal_error(struct node *n, int code, const char *why)
 {
     n->out.fatal = code;
     (void)snprintf(n->out.fatal_why, sizeof n->out.fatal_why, "%s", why);
@@ -139,7 +139,8 @@ struct node_answer *output_answer(struct node *n, uint64_t token, int code)
     out->answers =
         mem_grow(out->answers, out->answers_count, &out->answers_capacity, sizeof *out->answers);
     struct node_answer *answer = &out->answers[out->answers_count++];
-    *answer = (struct node_answer){.token = token, .code = code}; /* node_end() adds the leader */
+    *answer =
+        (struct node_answer){.token = token, .code = code}; /* node_end_turn() adds the leader */
     return answer;
 }
 
@@ -151,21 +152,21 @@ void node_out_clear(struct node *n)
         peer_msg_done(&out->sends[i].msg);
     }
     for (uint32_t i = 0; i < out->answers_count; i++) {
-        mem_free(out->answers[i].change);
+        mem_free(out->answers[i].change_reply);
         mem_free(out->answers[i].leases);
-        answer_free(out->answers[i].results);
+        answer_free(out->answers[i].op_results);
     }
     out->sends_count = 0;
     out->answers_count = 0;
     out->batch = NULL;
-    out->changed = false;
+    out->status_changed = false;
     out->hello_changed = false;
-    out->hello_first = false;
+    out->sends_hello_first = false;
     out->targets_changed = false;
-    out->reason[0] = 0;
-    out->handover.over = false;
-    out->began.reason = HANDOVER_REASON_NONE;
-    out->began.application[0] = '\0';
-    out->snapshot.how = 0;
-    out->swap.index = 0;
+    out->role_change_reason[0] = 0;
+    out->handover.has_ended = false;
+    out->auto_handover.reason = HANDOVER_REASON_NONE;
+    out->auto_handover.application[0] = '\0';
+    out->ended_snapshot.outcome = 0;
+    out->voter_swap.index = 0;
 }

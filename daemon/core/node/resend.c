@@ -4,10 +4,10 @@
 
 void node_messages_lost(struct node *n, raft_id peer)
 {
-    writes_lost(n, peer);
+    writes_on_link_lost(n, peer);
     report_on_link_lost(n, peer);
-    keepalives_lost(n, peer);
-    change_client_lost(n, peer);
-    snapshot_send_lost(n, peer);
+    keepalives_on_link_lost(n, peer);
+    change_client_on_link_lost(n, peer);
+    snapshot_send_on_link_lost(n, peer);
     core_step(n, &(struct raft_event){.type = RAFT_EV_LINK_DOWN, .peer = peer});
 }

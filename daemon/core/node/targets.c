@@ -5,12 +5,12 @@
 #include "core/node/internal.h"
 
 struct targets {
-    struct node_target *items;
+    struct node_link_target *items;
     uint32_t count;
 };
 
-static const struct node_target *target_find(const struct node_target *targets, uint32_t count,
-                                             raft_id id)
+static const struct node_link_target *target_find(const struct node_link_target *targets,
+                                                  uint32_t count, raft_id id)
 {
     for (uint32_t i = 0; i < count; i++) {
         if (targets[i].id == id) {
@@ -22,26 +22,27 @@ static const struct node_target *target_find(const struct node_target *targets, 
 
 /* Adds a link target and returns it. Returns NULL if the id is listed already or is this node, or
  * if the list is full. */
-static struct node_target *add_target(const struct node *n, struct targets *t, raft_id id,
-                                      const char *address)
+static struct node_link_target *add_target(const struct node *n, struct targets *t, raft_id id,
+                                           const char *address)
 {
     if (target_find(t->items, t->count, id) || id == n->config.raft.id ||
         t->count == NODE_TARGETS_MAX) {
         return NULL;
     }
-    struct node_target *target = &t->items[t->count++];
-    *target = (struct node_target){.id = id};
+    struct node_link_target *target = &t->items[t->count++];
+    *target = (struct node_link_target){.id = id};
     (void)snprintf(target->address, sizeof target->address, "%s", address);
     return target;
 }
 
 /* Adds the nodes that list us as a member but are not in our log yet. One of them may be the
  * leader, and our answers need a link. */
-static void unknown_member_targets(const struct node *n, struct targets *t)
+static void add_unlisted_member_targets(const struct node *n, struct targets *t)
 {
-    for (uint32_t i = 0; i < n->known.count; i++) {
-        const struct peer_hello *hello = &n->known.items[i].hello;
-        if (known_lists_us(n, hello) && known_is_member(n, hello) && !admission_removal(n, hello)) {
+    for (uint32_t i = 0; i < n->known_peers.count; i++) {
+        const struct peer_hello *hello = &n->known_peers.items[i].hello;
+        if (known_hello_lists_us(n, hello) && known_sender_is_member(n, hello) &&
+            !admission_find_tombstone(n, hello)) {
             add_target(n, t, hello->id, hello->address);
         }
     }
@@ -49,7 +50,7 @@ static void unknown_member_targets(const struct node *n, struct targets *t)
 
 /* Adds the members, the servers that are about to be added, and the removed members to which the
  * leader still sends the log. */
-static void member_targets(const struct node *n, struct targets *t)
+static void add_member_targets(const struct node *n, struct targets *t)
 {
     const struct raft_membership *m = raft_membership(n->raft);
     const char *address;
@@ -59,8 +60,8 @@ static void member_targets(const struct node *n, struct targets *t)
         raft_id member = m->members[i].id;
         (void)add_target(n, t, member, address_to_dial(n, member, m->members[i].address));
     }
-    for (uint32_t i = 0; change_server_candidate(n, i, &id, &address); i++) {
-        struct node_target *target = add_target(n, t, id, address);
+    for (uint32_t i = 0; change_server_joiner_at(n, i, &id, &address); i++) {
+        struct node_link_target *target = add_target(n, t, id, address);
         if (target) {
             target->is_urgent = true;
         }
@@ -68,20 +69,20 @@ static void member_targets(const struct node *n, struct targets *t)
     for (uint32_t i = 0; raft_removed_peer_at(n->raft, i, &id, &address); i++) {
         (void)add_target(n, t, id, address_to_dial(n, id, address));
     }
-    unknown_member_targets(n, t);
+    add_unlisted_member_targets(n, t);
 }
 
 /* Adds the targets of a node without a membership: the founders, and nodes that list us as a
  * member. */
-static void founding_targets(const struct node *n, struct targets *t)
+static void add_founder_targets(const struct node *n, struct targets *t)
 {
     for (uint32_t i = 0; i < n->config.founders_count; i++) {
         raft_id id = n->config.founders[i].id;
         (void)add_target(n, t, id, address_to_dial(n, id, n->config.founders[i].address));
     }
-    for (uint32_t i = 0; i < n->known.count && t->count < RAFT_MEMBERS_MAX; i++) {
-        const struct peer_hello *hello = &n->known.items[i].hello;
-        if (known_lists_us(n, hello)) {
+    for (uint32_t i = 0; i < n->known_peers.count && t->count < RAFT_MEMBERS_MAX; i++) {
+        const struct peer_hello *hello = &n->known_peers.items[i].hello;
+        if (known_hello_lists_us(n, hello)) {
             add_target(n, t, hello->id, hello->address);
         }
     }
@@ -89,29 +90,29 @@ static void founding_targets(const struct node *n, struct targets *t)
 
 /* Adds the members that have refused this node as removed by `recover`. Dialing them shows them
  * that its data still exists. */
-static void lost_targets(const struct node *n, struct targets *t)
+static void add_recovered_member_targets(const struct node *n, struct targets *t)
 {
     const struct raft_membership *m = raft_membership(n->raft);
 
     for (const struct raft_member *each = m->members; each < m->members + m->members_count;
          each++) {
-        if (refusals_is_lost_to(n, each->id)) {
+        if (refusals_removed_by_recovery(n, each->id)) {
             (void)add_target(n, t, each->id, address_to_dial(n, each->id, each->address));
         }
     }
 }
 
-uint32_t node_targets(const struct node *n, struct node_target *out)
+uint32_t node_list_link_targets(const struct node *n, struct node_link_target *out)
 {
     struct targets t = {.items = out};
 
     /* a removed node keeps no links; until it knows of its removal, it has to answer the leader */
     if (node_is_removed(n)) {
-        lost_targets(n, &t);
+        add_recovered_member_targets(n, &t);
     } else if (raft_membership(n->raft)->members_count > 0) {
-        member_targets(n, &t);
+        add_member_targets(n, &t);
     } else {
-        founding_targets(n, &t);
+        add_founder_targets(n, &t);
     }
     return t.count;
 }
@@ -123,18 +124,19 @@ static uint64_t targets_fingerprint(const struct node *n)
     uint64_t hash =
         hash64_mix(hello_fingerprint(n), node_is_removed(n) ? 1 + n->refusals.count : 0);
 
-    return hash64_mix(hash64_mix(hash, n->known.edits), n->addresses.edits);
+    return hash64_mix(hash64_mix(hash, n->known_peers.edit_count), n->addresses.edit_count);
 }
 
 static void drop_unwanted_links(struct node *n)
 {
-    struct node_target targets[NODE_TARGETS_MAX] = {0};
-    uint32_t count = node_targets(n, targets);
+    struct node_link_target targets[NODE_TARGETS_MAX] = {0};
+    uint32_t count = node_list_link_targets(n, targets);
 
-    for (uint32_t i = 0; i < n->known.count; i++) {
-        struct node_peer *peer = &n->known.items[i];
-        const struct node_target *target = target_find(targets, count, peer->hello.id);
-        peer->up = peer->up && target && strcmp(target->address, peer->link_address) == 0;
+    for (uint32_t i = 0; i < n->known_peers.count; i++) {
+        struct node_peer *peer = &n->known_peers.items[i];
+        const struct node_link_target *target = target_find(targets, count, peer->hello.id);
+        peer->is_link_up =
+            peer->is_link_up && target && strcmp(target->address, peer->link_address) == 0;
     }
 }
 
@@ -152,8 +154,9 @@ bool targets_update(struct node *n)
 
 bool targets_include(const struct node *n, raft_id id, const char *address)
 {
-    struct node_target targets[NODE_TARGETS_MAX] = {0};
-    const struct node_target *target = target_find(targets, node_targets(n, targets), id);
+    struct node_link_target targets[NODE_TARGETS_MAX] = {0};
+    const struct node_link_target *target =
+        target_find(targets, node_list_link_targets(n, targets), id);
 
     return target && strcmp(target->address, address) == 0;
 }

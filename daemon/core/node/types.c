@@ -2,7 +2,7 @@
 
 #include "base/minmax.h"
 
-uint16_t peer_protocol(const struct peer_hello *theirs)
+uint16_t peer_negotiate_protocol(const struct peer_hello *theirs)
 {
     uint16_t highest = (uint16_t)min_u64(theirs->protocol_max, PEER_PROTOCOL_MAX);
 
@@ -66,7 +66,7 @@ void peer_msg_done(struct peer_msg *m)
     }
 }
 
-bool change_is_complete(const struct peer_change *c)
+bool change_has_required_fields(const struct peer_change *c)
 {
     switch (c->kind) {
     case PEER_CHANGE_ADD:

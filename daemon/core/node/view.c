@@ -21,9 +21,9 @@ raft_id node_id(const struct node *n)
     return n->config.raft.id;
 }
 
-bool node_was_handed_over(const struct node *n)
+bool node_term_began_by_handover(const struct node *n)
 {
-    return n->offer.term && n->offer.term + 1 == core_view(n).term;
+    return n->last_handover.term && n->last_handover.term + 1 == core_view(n).term;
 }
 
 uint64_t node_quota(const struct node *n)
@@ -48,10 +48,10 @@ const char *node_state_text(enum node_state_name s)
     return names[s];
 }
 
-static enum node_state_name state_name(const struct node *n, const struct raft_view *view)
+static enum node_state_name compute_node_state(const struct node *n, const struct raft_view *view)
 {
     if (view->state == RAFT_LEADER) {
-        return view->transfer ? NODE_HANDING_OVER : NODE_LEADER;
+        return view->transfer_target ? NODE_HANDING_OVER : NODE_LEADER;
     }
     if (!uuid_is_set(&view->cluster)) {
         return n->config.founders_count ? NODE_FORMING : NODE_UNCONFIGURED;
@@ -72,22 +72,22 @@ static enum node_state_name state_name(const struct node *n, const struct raft_v
 /* Returns when this node last knew a leader, including itself, or 0 if it never did. */
 static mono_ms last_leader_time(const struct node *n, const struct raft_view *view)
 {
-    return mono_later(view->leader_contact, n->led_at);
+    return mono_later(view->leader_contact, n->last_led_at);
 }
 
 /* Returns true if a quorum has been missing for longer than an election takes, so that it may be
  * lost for good. */
 static bool quorum_is_long_missing(const struct node *n, mono_ms last, mono_ms now)
 {
-    mono_ms since = mono_later(last, n->started);
+    mono_ms since = mono_later(last, n->started_at);
     mono_ms timeout = 3 * (mono_ms)n->config.raft.election_timeout_ms;
 
     return now >= since + timeout &&
            node_voters_reachable(n, now) < membership_quorum(raft_membership(n->raft));
 }
 
-static void silence_reason(const struct node *n, const struct raft_view *view, mono_ms now,
-                           char *text, size_t size)
+static void no_leader_reason(const struct node *n, const struct raft_view *view, mono_ms now,
+                             char *text, size_t size)
 {
     mono_ms last = last_leader_time(n, view);
     char slow[SLOWNESS_TEXT_SIZE];
@@ -101,11 +101,11 @@ static void silence_reason(const struct node *n, const struct raft_view *view, m
     }
     if (last) {
         (void)snprintf(text, size, "electing: no leader%s for %" PRIu64 " ms",
-                       last == n->led_at ? "" : " heard", now - last);
+                       last == n->last_led_at ? "" : " heard", now - last);
     } else {
         (void)snprintf(text, size, "electing: no leader known");
     }
-    if (slowness_of_votes(n, now, slow, sizeof slow)) {
+    if (slowness_explain_votes(n, now, slow, sizeof slow)) {
         size_t used = strlen(text);
         (void)snprintf(text + used, size - used, "; votes are slow: %s", slow);
     } else if (quorum_is_long_missing(n, last, now)) {
@@ -119,9 +119,9 @@ static void silence_reason(const struct node *n, const struct raft_view *view, m
 
 #define ABOUT_DISK "disk: "
 
-static void append_ignored_peer(const struct node *n, char *text, size_t size)
+static void append_ignored_peer_text(const struct node *n, char *text, size_t size)
 {
-    const raft_id id = trust_ignored_peer(n);
+    const raft_id id = trust_find_ignored_peer(n);
     const size_t used = strlen(text);
 
     if (id) {
@@ -132,10 +132,10 @@ static void append_ignored_peer(const struct node *n, char *text, size_t size)
     }
 }
 
-static const char *stall_text(const struct node *n)
+static const char *disk_stall_text(const struct node *n)
 {
-    return n->disk.is_lost ? ABOUT_DISK "its files are lost or damaged"
-                           : ABOUT_DISK "a log commit is overdue";
+    return n->disk.is_log_lost ? ABOUT_DISK "its files are lost or damaged"
+                               : ABOUT_DISK "a log commit is overdue";
 }
 
 static void no_lease_reason(const struct node *n, const struct raft_view *view, mono_ms now,
@@ -145,8 +145,8 @@ static void no_lease_reason(const struct node *n, const struct raft_view *view, 
     const char *why = "a majority has not answered recently";
 
     if (view->disk_stalled) {
-        why = stall_text(n);
-    } else if (slowness_of_answers(n, now, slow, sizeof slow)) {
+        why = disk_stall_text(n);
+    } else if (slowness_explain_answers(n, now, slow, sizeof slow)) {
         why = slow;
     }
     (void)snprintf(text, size, "leader, not entitled to act: %s", why);
@@ -154,38 +154,39 @@ static void no_lease_reason(const struct node *n, const struct raft_view *view, 
 
 static void removed_reason(const struct node *n, char *text, size_t size)
 {
-    const struct raft_tombstone *gone =
-        membership_tombstone(raft_membership(n->raft), n->config.raft.id, &n->config.raft.store);
+    const struct raft_tombstone *gone = membership_find_tombstone(
+        raft_membership(n->raft), n->config.raft.id, &n->config.raft.store_id);
 
     (void)snprintf(text, size,
                    "removed from the cluster at index %" PRIu64
                    ": to bring it back, empty its data directory (raftctl reset), and use "
                    "invite or add-server on a member",
-                   gone ? gone->index : n->refusals.removed_at);
+                   gone ? gone->removal_index : n->refusals.removal_index);
 }
 
-static void leader_reason(const struct node *n, const struct raft_view *view, mono_ms now,
-                          char *text, size_t size)
+static void leader_unhealthy_reason(const struct node *n, const struct raft_view *view, mono_ms now,
+                                    char *text, size_t size)
 {
-    if (view->transfer) {
+    if (view->transfer_target) {
         (void)snprintf(text, size, "%s%shands over to %s%s",
-                       view->disk_stalled  ? stall_text(n)
+                       view->disk_stalled  ? disk_stall_text(n)
                        : n->disk.space.low ? ABOUT_DISK "low on space"
                                            : "",
                        view->disk_stalled || n->disk.space.low ? ", " : "",
-                       node_short_label(n, view->transfer).text,
-                       view->phase == TRANSFER_STOP ? " when its program has stopped" : "");
-    } else if (!view->leader_committed) {
+                       node_short_label(n, view->transfer_target).text,
+                       view->transfer_phase == TRANSFER_STOP ? " when its program has stopped"
+                                                             : "");
+    } else if (!view->leader_has_committed) {
         (void)snprintf(text, size,
                        "leader, not yet entitled to act: no entry of its term is committed");
-    } else if (mono_left(now, now + raft_lease_remaining(n->raft, now)) == 0) {
+    } else if (mono_ms_left(now, now + raft_lease_remaining(n->raft, now)) == 0) {
         no_lease_reason(n, view, now, text, size);
-    } else if (now < view->claims_after) {
+    } else if (now < view->claims_allowed_at) {
         (void)snprintf(
             text, size,
             "leader, not yet entitled to act: the previous leader's claim expires in %" PRIu64
             " ms",
-            view->claims_after - now);
+            view->claims_allowed_at - now);
     } else if (applications_withhold_claims(n)) {
         (void)snprintf(text, size, "leader with the priority 0: it looks for a successor first");
     }
@@ -194,9 +195,9 @@ static void leader_reason(const struct node *n, const struct raft_view *view, mo
 static void joining_reason(const struct node *n, const struct raft_view *view, char *text,
                            size_t size)
 {
-    const struct node_peer *leader = known_find(n, view->leader);
+    const struct node_peer *leader = known_find_peer(n, view->leader);
 
-    if (leader && !leader->up) {
+    if (leader && !leader->is_link_up) {
         (void)snprintf(
             text, size,
             "joining: this node hears %s, but cannot connect to it at %.100s: " CONTACT_ADVICE,
@@ -206,13 +207,13 @@ static void joining_reason(const struct node *n, const struct raft_view *view, c
     }
 }
 
-static void reason_text(const struct node *n, const struct raft_view *view, struct node_public *p,
-                        mono_ms now, char *text, size_t size)
+static void write_unhealthy_reason(const struct node *n, const struct raft_view *view,
+                                   struct node_status *p, mono_ms now, char *text, size_t size)
 {
     switch (p->state) {
     case NODE_UNCONFIGURED:
     case NODE_FORMING:
-        p->called_from = formation_reason(n, text, size);
+        p->dialing_host = formation_no_cluster_reason(n, text, size);
         break;
     case NODE_JOINING:
         if (!refusals_reason(n, "joining: ", text, size)) {
@@ -224,7 +225,7 @@ static void reason_text(const struct node *n, const struct raft_view *view, stru
         break;
     case NODE_LEADER:
     case NODE_HANDING_OVER:
-        leader_reason(n, view, now, text, size);
+        leader_unhealthy_reason(n, view, now, text, size);
         break;
     case NODE_FOLLOWER:
     case NODE_CANDIDATE:
@@ -234,39 +235,39 @@ static void reason_text(const struct node *n, const struct raft_view *view, stru
                            node_short_label(n, n->config.raft.id).text,
                            node_short_label(n, p->leader).text, node_cut_off_text);
         } else if (p->is_behind) {
-            (void)snprintf(text, size, "%s%s%s", view->disk_stalled ? stall_text(n) : "",
+            (void)snprintf(text, size, "%s%s%s", view->disk_stalled ? disk_stall_text(n) : "",
                            view->disk_stalled ? "; " : "", node_behind_text);
         } else if (view->disk_stalled) {
-            (void)snprintf(text, size, "%s", stall_text(n));
+            (void)snprintf(text, size, "%s", disk_stall_text(n));
         } else if (!p->leader) {
-            silence_reason(n, view, now, text, size);
+            no_leader_reason(n, view, now, text, size);
             size_t used = strlen(text);
             (void)refusals_reason(n, "; ", text + used, size - used);
-            append_ignored_peer(n, text, size);
+            append_ignored_peer_text(n, text, size);
         }
         break;
     }
 }
 
-/* Returns true in the cases in which reason_text() begins with the state of the disk. */
+/* Returns true in the cases in which write_unhealthy_reason() begins with the state of the disk. */
 static bool disk_is_reason(const struct node *n, const struct raft_view *view,
-                           const struct node_public *p)
+                           const struct node_status *p)
 {
     if (p->state == NODE_LEADER || p->state == NODE_HANDING_OVER) {
-        return view->transfer && (view->disk_stalled || n->disk.space.low);
+        return view->transfer_target && (view->disk_stalled || n->disk.space.low);
     }
     const bool follows =
         p->state == NODE_FOLLOWER || p->state == NODE_CANDIDATE || p->state == NODE_LEARNER;
     return follows && view->disk_stalled && !p->is_cut_off;
 }
 
-void node_public_get(const struct node *n, mono_ms now, struct node_public *out)
+void node_status_get(const struct node *n, mono_ms now, struct node_status *out)
 {
     const struct raft_member *self = self_member(n);
     const struct raft_view view = core_view(n);
 
-    enum node_state_name state = state_name(n, &view);
-    *out = (struct node_public){
+    enum node_state_name state = compute_node_state(n, &view);
+    *out = (struct node_status){
         .state = state,
         /* the node may be removed although its own log still lists it */
         .role = self && state != NODE_REMOVED ? self->role : 0,
@@ -274,26 +275,27 @@ void node_public_get(const struct node *n, mono_ms now, struct node_public *out)
         .is_cut_off = node_is_cut_off(n, now),
         .leader = self_known_leader(n, now),
         .term = view.term,
-        .lease_remaining_ms = (uint32_t)mono_left(now, now + raft_claim_to_issue(n->raft, now)),
-        .contact_ms = view.state == RAFT_LEADER    ? 0
-                      : last_leader_time(n, &view) ? now - last_leader_time(n, &view)
-                                                   : UINT64_MAX,
+        .lease_remaining_ms =
+            (uint32_t)mono_ms_left(now, now + raft_issuable_claim_ms(n->raft, now)),
+        .leader_heard_ms_ago = view.state == RAFT_LEADER    ? 0
+                               : last_leader_time(n, &view) ? now - last_leader_time(n, &view)
+                                                            : UINT64_MAX,
     };
     out->lease_remaining_ms *= !applications_withhold_claims(n);
     out->is_leader = out->lease_remaining_ms > 0;
     out->fence = out->leader ? view.term : 0;
-    reason_text(n, &view, out, now, out->reason, sizeof out->reason);
-    out->disk_reason_at = disk_is_reason(n, &view, out) ? (uint32_t)strlen(ABOUT_DISK) : 0;
-    out->two_clusters_at = (uint32_t)strlen(out->reason);
+    write_unhealthy_reason(n, &view, out, now, out->reason, sizeof out->reason);
+    out->disk_reason_offset = disk_is_reason(n, &view, out) ? (uint32_t)strlen(ABOUT_DISK) : 0;
+    out->two_clusters_text_offset = (uint32_t)strlen(out->reason);
     if (out->role) {
-        out->has_two_clusters = refusals_append_conflict(n, now, out->reason, sizeof out->reason);
+        out->has_two_clusters = refusals_warn_two_clusters(n, now, out->reason, sizeof out->reason);
     }
 }
 
-void node_public_for_holder(const struct node *n, mono_ms now, struct node_public *out)
+void node_status_for_holder(const struct node *n, mono_ms now, struct node_status *out)
 {
-    node_public_get(n, now, out);
-    out->lease_remaining_ms = (uint32_t)mono_left(now, now + raft_claim_remaining(n->raft, now));
+    node_status_get(n, now, out);
+    out->lease_remaining_ms = (uint32_t)mono_ms_left(now, now + raft_claim_remaining(n->raft, now));
     out->lease_remaining_ms *= !applications_withhold_claims(n);
     out->is_leader = out->lease_remaining_ms > 0;
 }
@@ -301,14 +303,14 @@ void node_public_for_holder(const struct node *n, mono_ms now, struct node_publi
 /* Returns true if the current term has the first leader of a cluster that formed while this process
  * ran. The founder writes one or two entries in its own term, and the first leader appends the
  * next. */
-static bool is_formation(const struct node *n, const struct raft_view *view)
+static bool is_first_leader_term(const struct node *n, const struct raft_view *view)
 {
-    if (n->view_at_start.last > 0 || view->last < 2 || raft_membership(n->raft)->index != 1 ||
-        !self_member(n)) {
+    if (n->view_at_start.last_index > 0 || view->last_index < 2 ||
+        raft_membership(n->raft)->index != 1 || !self_member(n)) {
         return false;
     }
     raft_index next = raft_term_at(n->raft, 2) == raft_term_at(n->raft, 1) ? 3 : 2;
-    return view->last >= next && raft_term_at(n->raft, next) == view->term;
+    return view->last_index >= next && raft_term_at(n->raft, next) == view->term;
 }
 
 /* Returns true if this member knows no leader and reaches fewer voters than a quorum. A leader that
@@ -316,58 +318,60 @@ static bool is_formation(const struct node *n, const struct raft_view *view)
 static bool lacks_quorum(const struct node *n, const struct raft_view *view)
 {
     return !n->last_public.leader && n->last_public.role &&
-           (view->state != RAFT_LEADER || view->leader_committed) &&
+           (view->state != RAFT_LEADER || view->leader_has_committed) &&
            node_voters_reachable(n, n->now) < membership_quorum(raft_membership(n->raft));
 }
 
 void node_update_leader_history(const struct node *n, struct leader_history *c)
 {
-    raft_id subject = leader_history_subject(c, n->now, n->last_public.leader);
-    const struct node_peer *peer = known_find(n, subject);
+    raft_id subject = leader_history_watched_node(c, n->now, n->last_public.leader);
+    const struct node_peer *peer = known_find_peer(n, subject);
     const struct raft_view view = core_view(n);
 
     const struct leader_history_facts facts = {
         .now = n->now,
         .wall_ms = n->wall_ms,
-        .timeout_ms = n->config.raft.election_timeout_ms,
+        .election_timeout_ms = n->config.raft.election_timeout_ms,
         .self = n->config.raft.id,
         .leader = n->last_public.leader,
         .term = view.term,
-        .heard = view.leader_contact,
-        .offer = n->offer,
-        .late_ms = n->late_ms,
-        .is_stopping = n->handover.retiring,
+        .leader_heard_at = view.leader_contact,
+        .handover_offer = n->last_handover,
+        .turn_delay_ms = n->turn_late_ms,
+        .is_stopping = n->handover.is_shutting_down,
         .is_removed = n->last_public.state == NODE_REMOVED,
         .has_voted = view.vote && view.term > n->view_at_start.term,
-        .is_formation = !subject && is_formation(n, &view),
-        .has_expired = view.state == RAFT_LEADER && !n->last_public.leader,
+        .has_just_formed_cluster = !subject && is_first_leader_term(n, &view),
+        .has_lease_expired = view.state == RAFT_LEADER && !n->last_public.leader,
         .lacks_quorum = lacks_quorum(n, &view),
-        .is_linked = subject == n->config.raft.id ||
-                     (peer && peer->up && peer->link_lost_at < view.leader_contact),
-        .is_gone = subject == view.gone,
-        .disk = contact_disk(n, subject),
+        .has_link_to_leader =
+            subject == n->config.raft.id ||
+            (peer && peer->is_link_up && peer->link_lost_at < view.leader_contact),
+        .is_leader_down = subject == view.gone_leader,
+        .leader_disk = contact_member_disk_state(n, subject),
     };
     leader_history_record(c, &facts);
-    leader_history_find_names(c, &n->hosts.table);
+    leader_history_resolve_names(c, &n->hosts.application_table);
 }
 
-void node_claim_issued(struct node *n)
+void node_record_issued_claim(struct node *n)
 {
-    uint32_t remaining = raft_claim_to_issue(n->raft, n->now);
+    uint32_t remaining = raft_issuable_claim_ms(n->raft, n->now);
 
     if (remaining) {
-        raft_claim_issued(n->raft, n->now + remaining);
+        raft_record_issued_claim(n->raft, n->now + remaining);
     }
 }
 
-void node_claim_held(struct node *n)
+void node_record_holder_claim(struct node *n)
 {
     uint32_t remaining = raft_claim_remaining(n->raft, n->now);
 
     if (remaining) {
-        raft_claim_held(n->raft, n->now + remaining);
+        raft_record_holder_claim(n->raft, n->now + remaining);
     }
-    if (remaining && n->applications.grace_ms) { /* only such a holder has promised to ask again */
+    if (remaining &&
+        n->applications.stop_grace_ms) { /* only such a holder has promised to ask again */
         raft_renew_lease(n->raft);
     }
 }

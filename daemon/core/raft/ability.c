@@ -11,14 +11,14 @@ mono_ms raft_lag_limit(uint32_t election_timeout_ms)
     return max_u64(LAG_MS, LAG_TIMEOUTS * (mono_ms)election_timeout_ms);
 }
 
-void raft_set_disk(struct raft *r, raft_id id, enum raft_ability disk)
+void raft_set_member_disk(struct raft *r, raft_id id, enum raft_write_ability disk)
 {
     struct progress *p = peers_find(r, id);
 
     if (id == r->config.id) {
-        r->disk = disk;
+        r->disk_ability = disk;
     } else if (p) {
-        p->disk = disk;
+        p->disk_ability = disk;
     }
 }
 
@@ -29,33 +29,35 @@ static bool is_behind(const struct raft *r, const struct progress *p, mono_ms no
 {
     mono_ms limit =
         max_u64(raft_lag_limit(r->config.election_timeout_ms), 2 * timing_replication_wait(r));
-    mono_ms since = mono_later(p->round_began, r->leader_since);
+    mono_ms since = mono_later(p->catch_up_began_at, r->leader_since);
 
-    return p->match < p->round_last && (now >= since + limit || p->round_took >= limit);
+    return p->match < p->catch_up_end_index &&
+           (now >= since + limit || p->last_catch_up_ms >= limit);
 }
 
-enum raft_ability ability_to_store(const struct raft *r, const struct progress *p, mono_ms now)
+enum raft_write_ability ability_to_store(const struct raft *r, const struct progress *p,
+                                         mono_ms now)
 {
-    if (p->disk == RAFT_STALLED) {
+    if (p->disk_ability == RAFT_STALLED) {
         return RAFT_STALLED;
     }
     if (p->state == PROGRESS_SNAPSHOT) {
         return RAFT_NEEDS_SNAPSHOT;
     }
-    return is_behind(r, p, now) ? RAFT_BEHIND : p->disk;
+    return is_behind(r, p, now) ? RAFT_BEHIND : p->disk_ability;
 }
 
-enum raft_ability raft_ability_to_store(const struct raft *r, raft_id id, mono_ms now)
+enum raft_write_ability raft_ability_to_store(const struct raft *r, raft_id id, mono_ms now)
 {
     const struct progress *p = peers_find(r, id);
 
     if (id == r->config.id) {
-        return r->disk_stalled ? RAFT_STALLED : r->disk;
+        return r->disk_stalled ? RAFT_STALLED : r->disk_ability;
     }
     return p ? ability_to_store(r, p, now) : RAFT_SILENT;
 }
 
-enum raft_ability ability_of(const struct raft *r, raft_id id)
+enum raft_write_ability ability_of_member(const struct raft *r, raft_id id)
 {
     const struct progress *p = peers_find(r, id);
 
@@ -64,20 +66,20 @@ enum raft_ability ability_of(const struct raft *r, raft_id id)
                : raft_ability_to_store(r, id, r->now);
 }
 
-void raft_tally_add(struct raft_tally *t, enum raft_ability ability)
+void raft_count_voter(struct raft_voter_counts *t, enum raft_write_ability ability)
 {
     t->reachable += ability != RAFT_SILENT;
     t->writable += raft_can_write(ability);
     t->healthy += ability == RAFT_HEALTHY;
 }
 
-struct raft_tally ability_tally(const struct raft *r, const struct raft_membership *m)
+struct raft_voter_counts ability_count_voters(const struct raft *r, const struct raft_membership *m)
 {
-    struct raft_tally tally = {0};
+    struct raft_voter_counts tally = {0};
 
     for (uint32_t i = 0; i < m->members_count; i++) {
         if (m->members[i].role == RAFT_VOTER) {
-            raft_tally_add(&tally, ability_of(r, m->members[i].id));
+            raft_count_voter(&tally, ability_of_member(r, m->members[i].id));
         }
     }
     return tally;
@@ -87,9 +89,9 @@ struct raft_tally ability_tally(const struct raft *r, const struct raft_membersh
 
 /* Returns -RD_EWOULD_LOSE_QUORUM, with a reason that names the voter in the worst condition. Voters
  * whose ability is worse than `worst` are skipped. `count` is the number of usable voters. */
-static int refuse_naming_worst_voter(const struct raft *r, const struct raft_membership *m,
-                                     enum raft_ability worst, uint32_t count,
-                                     struct raft_reason *why)
+static int refuse_with_worst_voter(const struct raft *r, const struct raft_membership *m,
+                                   enum raft_write_ability worst, uint32_t count,
+                                   struct raft_reason *why)
 {
     static const char *const texts[RAFT_SILENT] = {
         [RAFT_LOW] = "the disk of @ is low, so only # of the # voters that a write needs "
@@ -101,11 +103,11 @@ static int refuse_naming_worst_voter(const struct raft *r, const struct raft_mem
         [RAFT_STALLED] = "the disk of @ is stalled, so only # of the # voters that a write "
                          "needs could store it: repair that disk first",
     };
-    enum raft_ability named = RAFT_HEALTHY;
+    enum raft_write_ability named = RAFT_HEALTHY;
     raft_id id = 0;
 
     for (uint32_t i = 0; i < m->members_count; i++) {
-        enum raft_ability ability = ability_of(r, m->members[i].id);
+        enum raft_write_ability ability = ability_of_member(r, m->members[i].id);
 
         if (m->members[i].role == RAFT_VOTER && ability > named && ability <= worst) {
             named = ability;
@@ -115,29 +117,31 @@ static int refuse_naming_worst_voter(const struct raft *r, const struct raft_mem
     return raft_refuse(why, -RD_EWOULD_LOSE_QUORUM, texts[named], id, count, membership_quorum(m));
 }
 
-int ability_check(const struct raft *r, const struct raft_membership *m, struct raft_reason *why)
+int ability_check_write_quorum(const struct raft *r, const struct raft_membership *m,
+                               struct raft_reason *why)
 {
-    struct raft_tally tally = ability_tally(r, m);
+    struct raft_voter_counts tally = ability_count_voters(r, m);
     uint32_t need = membership_quorum(m);
 
     return tally.reachable >= need && tally.writable < need
-               ? refuse_naming_worst_voter(r, m, RAFT_STALLED, tally.writable, why)
+               ? refuse_with_worst_voter(r, m, RAFT_STALLED, tally.writable, why)
                : 0;
 }
 
 static uint32_t healthy_voters_missing(const struct raft *r, const struct raft_membership *m)
 {
-    uint32_t healthy = ability_tally(r, m).healthy, need = membership_quorum(m);
+    uint32_t healthy = ability_count_voters(r, m).healthy, need = membership_quorum(m);
 
     return healthy < need ? need - healthy : 0;
 }
 
 /* Refuses only a membership that depends on more low disks than the current one, because members
  * with low disks have to be replaceable. */
-int ability_check_low(const struct raft *r, const struct raft_membership *next,
-                      struct raft_reason *why)
+int ability_check_low_disks(const struct raft *r, const struct raft_membership *next,
+                            struct raft_reason *why)
 {
-    return healthy_voters_missing(r, next) > healthy_voters_missing(r, raft_in_force(r))
-               ? refuse_naming_worst_voter(r, next, RAFT_LOW, ability_tally(r, next).healthy, why)
+    return healthy_voters_missing(r, next) > healthy_voters_missing(r, membership_in_force(r))
+               ? refuse_with_worst_voter(r, next, RAFT_LOW, ability_count_voters(r, next).healthy,
+                                         why)
                : 0;
 }

@@ -6,7 +6,7 @@
 
 /* ---- Membership in force: the newest in the log, committed or not (thesis 4.1) ---- */
 
-const struct raft_membership *raft_in_force(const struct raft *r)
+const struct raft_membership *membership_in_force(const struct raft *r)
 {
     static const struct raft_membership none;
 
@@ -15,7 +15,7 @@ const struct raft_membership *raft_in_force(const struct raft *r)
 
 const struct raft_membership *raft_membership(const struct raft *r)
 {
-    return raft_in_force(r);
+    return membership_in_force(r);
 }
 
 const struct raft_membership *raft_membership_committed(const struct raft *r)
@@ -31,9 +31,9 @@ const struct raft_membership *raft_membership_committed(const struct raft *r)
  * id (trap 12). */
 bool raft_is_voter(const struct raft *r)
 {
-    const struct raft_member *self = membership_find(raft_in_force(r), r->config.id);
+    const struct raft_member *self = membership_find(membership_in_force(r), r->config.id);
 
-    return self && self->role == RAFT_VOTER && uuid_equal(&self->store, &r->config.store);
+    return self && self->role == RAFT_VOTER && uuid_equal(&self->store_id, &r->config.store_id);
 }
 
 /* ---- Changing the log ---- */
@@ -45,10 +45,11 @@ void raft_membership_push(struct raft *r, const struct raft_membership *m)
     r->memberships[r->memberships_count++] = *m;
 }
 
-static void change_push(struct raft *r, raft_index index)
+static void push_membership_index(struct raft *r, raft_index index)
 {
-    r->changes = mem_grow(r->changes, r->changes_count, &r->changes_capacity, sizeof *r->changes);
-    r->changes[r->changes_count++] = index;
+    r->membership_indexes = mem_grow(r->membership_indexes, r->membership_index_count,
+                                     &r->membership_index_capacity, sizeof *r->membership_indexes);
+    r->membership_indexes[r->membership_index_count++] = index;
 }
 
 static int record_membership_entry(struct raft *r, const struct raft_entry *entry)
@@ -59,7 +60,7 @@ static int record_membership_entry(struct raft *r, const struct raft_entry *entr
 
     if (rc == 0) {
         raft_membership_push(r, m);
-        change_push(r, entry->index);
+        push_membership_index(r, entry->index);
     }
     mem_free(m);
     return rc ? -RD_ECORRUPT : 0;
@@ -84,12 +85,13 @@ void raft_log_truncate(struct raft *r, raft_index from)
     while (r->memberships_count && r->memberships[r->memberships_count - 1].index >= from) {
         r->memberships_count--;
     }
-    while (r->changes_count && r->changes[r->changes_count - 1] >= from) {
-        r->changes_count--;
+    while (r->membership_index_count &&
+           r->membership_indexes[r->membership_index_count - 1] >= from) {
+        r->membership_index_count--;
     }
     rlog_truncate(&r->log, from);
     r->first_unsaved = min_u64(r->first_unsaved, from);
-    r->saved = min_u64(r->saved, from - 1);
+    r->durable_index = min_u64(r->durable_index, from - 1);
 }
 
 void raft_set_commit(struct raft *r, raft_index commit)

@@ -2,9 +2,9 @@
 #include "base/minmax.h"
 #include "core/raft/internal.h"
 
-static struct raft_msg *append_reply(struct raft *r, const struct raft_msg *m)
+static struct raft_msg *new_append_reply(struct raft *r, const struct raft_msg *m)
 {
-    struct raft_msg *reply = effects_message(r, RAFT_MSG_APPEND_REPLY, m->from);
+    struct raft_msg *reply = effects_begin_message(r, RAFT_MSG_APPEND_REPLY, m->from);
 
     reply->seq = m->seq;
     reply->stamp = m->stamp;
@@ -16,7 +16,7 @@ static struct raft_msg *append_reply(struct raft *r, const struct raft_msg *m)
  * current leader the index to try next. */
 void follower_refuse_append(struct raft *r, const struct raft_msg *m)
 {
-    struct raft_msg *reply = append_reply(r, m);
+    struct raft_msg *reply = new_append_reply(r, m);
 
     reply->reject = true;
     reply->index = m->index;
@@ -30,14 +30,14 @@ void follower_refuse_append(struct raft *r, const struct raft_msg *m)
  * logs have diverged in a way that Raft rules out, or if a membership entry cannot be decoded. */
 static bool append_entries(struct raft *r, const struct raft_msg *m)
 {
-    const struct raft_point *base = &r->log.base;
+    const struct raft_log_point *base = &r->log.base;
     uint64_t chain = m->chain;
 
     for (uint32_t i = 0; i < m->entries_count; i++) {
         const struct raft_entry *e = &m->entries[i];
         if (e->index <= base->index) { /* trimmed, so only the chain can be compared */
-            chain = raft_chain_after(chain, e);
-            if (e->index == base->index && chain != base->chain) {
+            chain = raft_next_chain_hash(chain, e);
+            if (e->index == base->index && chain != base->chain_hash) {
                 return false;
             }
             continue;
@@ -75,16 +75,16 @@ static bool entries_are_valid(const struct raft_msg *m)
 bool follower_accept_leader(struct raft *r, const struct raft_msg *m)
 {
     if (r->state == RAFT_LEADER) { /* two leaders in one term */
-        r->fx->diverged = true;
+        r->fx->has_log_diverged = true;
         return false;
     }
     if (r->state != RAFT_FOLLOWER || r->leader != m->from) {
         role_follow(r, r->term, m->from, "@ leads this term", m->from);
     }
-    loyalty_heard(r, m);
+    loyalty_on_leader_heard(r, m);
     timing_leader_heard(r);
-    r->vote_until = 0;
-    r->pre_votes = 0;
+    r->vote_pending_until = 0;
+    r->pre_vote_rounds = 0;
     r->removed = false; /* a leader has contacted this node, so it takes part again (trap 9) */
     loyalty_set_staggered_timer(r);
     return true;
@@ -97,12 +97,13 @@ void follower_on_append(struct raft *r, const struct raft_msg *m)
     }
     /* Trimmed entries were committed, so the log of every leader agrees with them. */
     bool forgotten = m->index < r->log.base.index;
-    if (!forgotten && !rlog_holds(&r->log, m->index, m->log_term)) {
+    if (!forgotten && !rlog_has_entry(&r->log, m->index, m->log_term)) {
         follower_refuse_append(r, m);
         return;
     }
-    if ((!forgotten && rlog_chain(&r->log, m->index) != m->chain) || !append_entries(r, m)) {
-        r->fx->diverged = true; /* nothing is acknowledged; the caller stops */
+    if ((!forgotten && rlog_chain_hash_at(&r->log, m->index) != m->chain) ||
+        !append_entries(r, m)) {
+        r->fx->has_log_diverged = true; /* nothing is acknowledged; the caller stops */
         return;
     }
     raft_index acked = m->index + m->entries_count; /* only what was compared (trap 14) */
@@ -110,7 +111,7 @@ void follower_on_append(struct raft *r, const struct raft_msg *m)
     if (commit > r->commit) {                       /* all of it is in this log, or was trimmed */
         raft_set_commit(r, commit);
     }
-    struct raft_msg *reply = append_reply(r, m);
+    struct raft_msg *reply = new_append_reply(r, m);
     reply->index = acked;
-    effects_send(r, acked > r->saved || !save_hard_is_durable(r));
+    effects_send(r, acked > r->durable_index || !save_hard_is_durable(r));
 }

@@ -3,46 +3,47 @@
 #include "base/minmax.h"
 #include "core/raft/internal.h"
 
-static uint64_t value_stamp(const struct raft *r, raft_id voter, mono_ms now)
+static uint64_t voter_acked_send_time(const struct raft *r, raft_id voter, mono_ms now)
 {
     const struct progress *p = peers_find(r, voter);
 
     if (voter == r->config.id) {
         return now;
     }
-    return p ? p->ack_stamp : 0;
+    return p ? p->acked_sent_at : 0;
 }
 
-void raft_set_lease_base(struct raft *r, uint32_t election_timeout_ms)
+void raft_set_min_election_timeout(struct raft *r, uint32_t election_timeout_ms)
 {
     bool shorter = election_timeout_ms < r->config.election_timeout_ms;
 
-    r->lease_base_ms = shorter ? election_timeout_ms : r->config.election_timeout_ms;
+    r->min_election_timeout_ms = shorter ? election_timeout_ms : r->config.election_timeout_ms;
 }
 
 /* Returns the length of a lease for the election timeout T. A voter's clock may run 11/9 as fast as
  * ours, and is rounded down. 0.8 T allows for both, unless T is below 45 ms. */
 static mono_ms lease_length(uint32_t timeout_ms)
 {
-    mono_ms refused = mono_left(0, timeout_ms);
+    mono_ms refused = mono_ms_left(0, timeout_ms);
 
     return min_u64((mono_ms)timeout_ms * 8 / 10, refused * 9 / 11);
 }
 
-uint32_t lease_ms(const struct raft *r)
+uint32_t lease_length_ms(const struct raft *r)
 {
-    return (uint32_t)lease_length(r->lease_base_ms);
+    return (uint32_t)lease_length(r->min_election_timeout_ms);
 }
 
 /* Returns 0.8 R. No allowance for rounding is needed, because the voter adds 1 ms to R. */
-uint32_t lease_read_ms(const struct raft *r)
+uint32_t lease_read_length_ms(const struct raft *r)
 {
-    return loyalty_short_ms(r->lease_base_ms) * 8 / 10;
+    return loyalty_short_no_vote_ms(r->min_election_timeout_ms) * 8 / 10;
 }
 
 static mono_ms lease_end_for_length(const struct raft *r, mono_ms length, mono_ms now)
 {
-    mono_ms stamp = r->state == RAFT_LEADER ? quorum_reached(r, value_stamp, now) : 0;
+    mono_ms stamp =
+        r->state == RAFT_LEADER ? quorum_reached_value(r, voter_acked_send_time, now) : 0;
 
     return stamp ? stamp + length : 0;
 }
@@ -66,25 +67,27 @@ static uint32_t lease_time_left(const struct raft *r, mono_ms length, mono_ms no
 
 uint32_t raft_lease_remaining(const struct raft *r, mono_ms now)
 {
-    return lease_time_left(r, lease_ms(r), now);
+    return lease_time_left(r, lease_length_ms(r), now);
 }
 
 uint32_t raft_read_lease_remaining(const struct raft *r, mono_ms now)
 {
-    return lease_time_left(r, lease_read_ms(r), now);
+    return lease_time_left(r, lease_read_length_ms(r), now);
 }
 
 void raft_renew_lease(struct raft *r)
 {
-    r->renewal_wanted = true;
+    r->lease_renewal_wanted = true;
 }
 
 mono_ms lease_renewal_due(const struct raft *r)
 {
-    return r->renewal_wanted ? r->round_at + loyalty_short_ms(r->lease_base_ms) : UINT64_MAX;
+    return r->lease_renewal_wanted
+               ? r->last_heartbeat_round_at + loyalty_short_no_vote_ms(r->min_election_timeout_ms)
+               : UINT64_MAX;
 }
 
-mono_ms raft_quorum_age(const struct raft *r, mono_ms now)
+mono_ms raft_quorum_contact_age(const struct raft *r, mono_ms now)
 {
-    return now - quorum_reached(r, value_stamp, now);
+    return now - quorum_reached_value(r, voter_acked_send_time, now);
 }

@@ -19,10 +19,11 @@ bool membership_is_voter(const struct raft_membership *m, raft_id id);
 
 /* Returns the newest tombstone (borrowed) of a removed member with this id and store, or NULL. A
  * NULL `store` matches any store. */
-const struct raft_tombstone *membership_tombstone(const struct raft_membership *m, raft_id id,
-                                                  const struct uuid *store);
+const struct raft_tombstone *membership_find_tombstone(const struct raft_membership *m, raft_id id,
+                                                       const struct uuid *store);
 
-uint32_t membership_voters(const struct raft_membership *m); /* Returns the number of voters. */
+uint32_t
+membership_voter_count(const struct raft_membership *m); /* Returns the number of voters. */
 /* Returns the size of a majority of the voters, or 0 if there are none. */
 uint32_t membership_quorum(const struct raft_membership *m);
 

@@ -4,7 +4,7 @@
 
 #define BIT(number) (1U << (number))
 
-static uint32_t index_of(const struct mesh *m, raft_id id)
+static uint32_t mesh_member_index(const struct mesh *m, raft_id id)
 {
     uint32_t i = 0;
 
@@ -14,17 +14,17 @@ static uint32_t index_of(const struct mesh *m, raft_id id)
     return i;
 }
 
-bool mesh_lacks_link(const struct mesh *m, enum mesh_age age, raft_id from, raft_id to)
+bool mesh_lacks_link(const struct mesh *m, enum mesh_outage_age age, raft_id from, raft_id to)
 {
-    const uint32_t at = index_of(m, from);
+    const uint32_t at = mesh_member_index(m, from);
 
-    return at < m->count && m->missing_links[age][at] & BIT(index_of(m, to));
+    return at < m->count && m->missing_links[age][at] & BIT(mesh_member_index(m, to));
 }
 
 /* Returns the bit set of the voters that have links in both directions with `id`. Both are needed,
  * because each member sends only on the link that it has dialed. */
-static uint32_t neighbours(const struct mesh *m, enum mesh_age age, const struct mesh_voters *v,
-                           raft_id id)
+static uint32_t linked_voters_mask(const struct mesh *m, enum mesh_outage_age age,
+                                   const struct mesh_voters *v, raft_id id)
 {
     uint32_t found = 0;
 
@@ -47,10 +47,10 @@ static uint32_t count_bits(uint32_t set)
     return size;
 }
 
-uint32_t mesh_reachable_voters(const struct mesh *m, enum mesh_age age, const struct mesh_voters *v,
-                               raft_id id)
+uint32_t mesh_reachable_voters(const struct mesh *m, enum mesh_outage_age age,
+                               const struct mesh_voters *v, raft_id id)
 {
-    return count_bits(neighbours(m, age, v, id));
+    return count_bits(linked_voters_mask(m, age, v, id));
 }
 
 /* Returns true if the voters in the bit set `left` are certain to be able to elect a leader. It is
@@ -62,33 +62,33 @@ static bool can_elect(const uint32_t *neighbours_of, const struct mesh_voters *v
     for (uint32_t before = 0; left != before;) {
         before = left;
         for (uint32_t i = 0; i < v->count; i++) {
-            left &= count_bits(neighbours_of[i] & left) < v->need ? ~BIT(i) : ~0U;
+            left &= count_bits(neighbours_of[i] & left) < v->quorum_size ? ~BIT(i) : ~0U;
         }
     }
     return left != 0;
 }
 
-bool mesh_can_write(const struct mesh *m, enum mesh_age age, const struct mesh_voters *v,
+bool mesh_can_write(const struct mesh *m, enum mesh_outage_age age, const struct mesh_voters *v,
                     raft_id leader)
 {
     uint32_t neighbours_of[RAFT_VOTERS_MAX];
     bool has_leader = false;
 
     for (uint32_t i = 0; i < v->count; i++) {
-        neighbours_of[i] = neighbours(m, age, v, v->ids[i]);
+        neighbours_of[i] = linked_voters_mask(m, age, v, v->ids[i]);
         has_leader |= v->ids[i] == leader;
     }
-    return has_leader ? v->count >= v->need : can_elect(neighbours_of, v, BIT(v->count) - 1);
+    return has_leader ? v->count >= v->quorum_size : can_elect(neighbours_of, v, BIT(v->count) - 1);
 }
 
-uint32_t mesh_failures_tolerated(const struct mesh *m, enum mesh_age age,
+uint32_t mesh_failures_tolerated(const struct mesh *m, enum mesh_outage_age age,
                                  const struct mesh_voters *v, raft_id leader)
 {
     uint32_t neighbours_of[RAFT_VOTERS_MAX], of_leader = 0;
-    uint32_t tolerates = v->count > v->need ? v->count - v->need : 0;
+    uint32_t tolerates = v->count > v->quorum_size ? v->count - v->quorum_size : 0;
 
     for (uint32_t i = 0; i < v->count; i++) {
-        neighbours_of[i] = neighbours(m, age, v, v->ids[i]);
+        neighbours_of[i] = linked_voters_mask(m, age, v, v->ids[i]);
         of_leader |= v->ids[i] == leader ? BIT(i) : 0;
     }
     for (uint32_t left = 0; left < BIT(v->count); left++) {

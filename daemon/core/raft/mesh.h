@@ -7,7 +7,7 @@
 
 #include "core/raft/types.h"
 
-enum mesh_age {
+enum mesh_outage_age {
     MESH_NOW,     /* the link is down, or its member has not reported on it yet */
     MESH_LASTING, /* the link has been missing for more than a moment */
     MESH_AGES,
@@ -21,22 +21,22 @@ struct mesh {
 };
 
 struct mesh_voters { /* the usable voters, and the size of a majority */
-    uint32_t count, need;
+    uint32_t count, quorum_size;
     raft_id ids[RAFT_VOTERS_MAX];
 };
 
-bool mesh_lacks_link(const struct mesh *m, enum mesh_age age, raft_id from, raft_id to);
+bool mesh_lacks_link(const struct mesh *m, enum mesh_outage_age age, raft_id from, raft_id to);
 /* Returns how many of the voters have links to and from the member `id`. If it is one of them, it
  * counts itself. */
-uint32_t mesh_reachable_voters(const struct mesh *m, enum mesh_age age, const struct mesh_voters *v,
-                               raft_id id);
+uint32_t mesh_reachable_voters(const struct mesh *m, enum mesh_outage_age age,
+                               const struct mesh_voters *v, raft_id id);
 /* Returns true if the voters can commit writes: they are a majority that includes `leader`, or they
  * can elect a leader. */
-bool mesh_can_write(const struct mesh *m, enum mesh_age age, const struct mesh_voters *v,
+bool mesh_can_write(const struct mesh *m, enum mesh_outage_age age, const struct mesh_voters *v,
                     raft_id leader);
 /* Returns how many of the voters may fail, whichever they are, without stopping the cluster.
  * `leader` has links to all of them, and is 0 if there is no leader. */
-uint32_t mesh_failures_tolerated(const struct mesh *m, enum mesh_age age,
+uint32_t mesh_failures_tolerated(const struct mesh *m, enum mesh_outage_age age,
                                  const struct mesh_voters *v, raft_id leader);
 
 #endif

@@ -38,18 +38,19 @@ static void peer_drop(struct raft *r, struct progress *p)
  * removal. */
 static void peer_set_removed(const struct raft *r, struct progress *p)
 {
-    p->removal_index = raft_in_force(r)->index;
-    p->leaving_until = r->now + REMOVAL_NOTICE_TIMEOUTS * (mono_ms)r->config.election_timeout_ms;
+    p->removal_index = membership_in_force(r)->index;
+    p->removal_notice_deadline =
+        r->now + REMOVAL_NOTICE_TIMEOUTS * (mono_ms)r->config.election_timeout_ms;
 }
 
-void peers_sync(struct raft *r)
+void peers_sync_with_membership(struct raft *r)
 {
-    const struct raft_membership *m = raft_in_force(r);
+    const struct raft_membership *m = membership_in_force(r);
 
     for (uint32_t i = r->peers_count; i > 0; i--) {
         struct progress *p = &r->peers[i - 1];
         const struct raft_member *member = membership_find(m, p->id);
-        if (member && member->session != p->session) {
+        if (member && member->added_at_index != p->member_session) {
             /* removed and added again: its earlier progress does not count (trap 12) */
             peer_drop(r, p);
         } else if (member) {
@@ -60,7 +61,7 @@ void peers_sync(struct raft *r)
     }
     for (uint32_t i = 0; i < m->members_count; i++) {
         if (m->members[i].id != r->config.id && !peers_find(r, m->members[i].id) &&
-            !membership_is_invitation(&m->members[i].store)) {
+            !membership_is_invitation(&m->members[i].store_id)) {
             peer_add(r, &m->members[i]);
         }
     }
@@ -71,7 +72,7 @@ void peers_drop_removed(struct raft *r)
     for (uint32_t i = r->peers_count; i > 0; i--) {
         struct progress *p = &r->peers[i - 1];
         bool knows = p->removal_sent_seq && p->ack_seq >= p->removal_sent_seq;
-        if (p->removal_index && (knows || r->now >= p->leaving_until)) {
+        if (p->removal_index && (knows || r->now >= p->removal_notice_deadline)) {
             peer_drop(r, p);
         }
     }
@@ -89,36 +90,37 @@ void peers_free(struct raft *r)
 
 /* ---- Answers ---- */
 
-struct progress *peers_heard(struct raft *r, const struct raft_msg *m)
+struct progress *peers_record_reply(struct raft *r, const struct raft_msg *m)
 {
     struct progress *p = r->state == RAFT_LEADER ? peers_find(r, m->from) : NULL;
 
     /* Ignore unknown senders (trap 21), members that were added again since (trap 12), and sequence
      * numbers that were not sent in this term (rule 126). */
-    if (!p || m->session != p->session || !answers_since(r, m, r->round_start_seq) ||
-        m->stamp > r->now || (!m->reject && m->index > r->log.last)) {
+    if (!p || m->session != p->member_session ||
+        !is_reply_after_seq(r, m, r->vote_round_start_seq) || m->stamp > r->now ||
+        (!m->reject && m->index > r->log.last)) {
         return NULL;
     }
-    p->contact = r->now;
+    p->last_reply_at = r->now;
     p->unanswered_heartbeats = 0;
     p->ack_seq = max_u64(m->seq, p->ack_seq);
-    p->ack_stamp = mono_later(m->stamp, p->ack_stamp);
-    p->answer_ms = r->now - p->ack_stamp;
+    p->acked_sent_at = mono_later(m->stamp, p->acked_sent_at);
+    p->round_trip_ms = r->now - p->acked_sent_at;
     return p;
 }
 
-bool raft_peer_view(const struct raft *r, raft_id id, struct raft_peer_view *out)
+bool raft_get_peer_view(const struct raft *r, raft_id id, struct raft_peer_view *out)
 {
     if (r->state != RAFT_LEADER) {
         return false;
     }
     if (id == r->config.id) {
-        *out = (struct raft_peer_view){.match = r->saved, .contact = r->now};
+        *out = (struct raft_peer_view){.match = r->durable_index, .last_reply_at = r->now};
         return true;
     }
     const struct progress *p = peers_find(r, id);
     if (p) {
-        *out = (struct raft_peer_view){.match = p->match, .contact = p->contact};
+        *out = (struct raft_peer_view){.match = p->match, .last_reply_at = p->last_reply_at};
     }
     return p;
 }

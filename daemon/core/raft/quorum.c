@@ -2,7 +2,7 @@
  * of the lease, the last contact with a majority, and the confirmed reads. */
 #include "core/raft/internal.h"
 
-uint64_t quorum_of(uint64_t *values, uint32_t count, uint32_t quorum)
+uint64_t quorum_select_value(uint64_t *values, uint32_t count, uint32_t quorum)
 {
     rd_assert(quorum > 0 && quorum <= count);
     for (uint32_t i = 1; i < count; i++) { /* insertion sort, descending: at most 9 voters */
@@ -17,9 +17,9 @@ uint64_t quorum_of(uint64_t *values, uint32_t count, uint32_t quorum)
     return values[quorum - 1];
 }
 
-uint64_t quorum_reached(const struct raft *r, quorum_value_cb *value, mono_ms now)
+uint64_t quorum_reached_value(const struct raft *r, quorum_value_cb *value, mono_ms now)
 {
-    const struct raft_membership *m = raft_in_force(r);
+    const struct raft_membership *m = membership_in_force(r);
     uint64_t values[RAFT_MEMBERS_MAX];
     uint32_t count = 0;
 
@@ -28,5 +28,5 @@ uint64_t quorum_reached(const struct raft *r, quorum_value_cb *value, mono_ms no
             values[count++] = value(r, m->members[i].id, now);
         }
     }
-    return count ? quorum_of(values, count, membership_quorum(m)) : 0;
+    return count ? quorum_select_value(values, count, membership_quorum(m)) : 0;
 }

@@ -12,19 +12,19 @@ enum { READS_MAX = 4096 };
 static void answer_read(struct raft *r, const struct pending_read *read, int code)
 {
     if (read->from == 0) {
-        effects_read(r, read->token, code, read->index);
+        effects_add_read_result(r, read->token, code, read->index);
         return;
     }
-    struct raft_msg *reply = effects_message(r, RAFT_MSG_READ_INDEX_REPLY, read->from);
+    struct raft_msg *reply = effects_begin_message(r, RAFT_MSG_READ_INDEX_REPLY, read->from);
     reply->seq = read->token;
-    reply->stamp = read->stamp;
-    reply->session = read->session;
+    reply->stamp = read->request_sent_at;
+    reply->session = read->member_session;
     reply->reject = code != 0;
     reply->index = code ? 0 : read->index;
     effects_send(r, !save_hard_is_durable(r));
     struct progress *p = r->state == RAFT_LEADER ? peers_find(r, read->from) : NULL;
     if (p && code == 0) {
-        p->commit_urgent = true;
+        p->needs_commit_for_read = true;
     }
 }
 
@@ -54,7 +54,7 @@ void read_fail_all(struct raft *r, int code)
     r->reads_count = 0;
 }
 
-static uint64_t value_ack_seq(const struct raft *r, raft_id voter, mono_ms now)
+static uint64_t voter_acked_seq(const struct raft *r, raft_id voter, mono_ms now)
 {
     (void)now;
     const struct progress *p = peers_find(r, voter);
@@ -64,59 +64,59 @@ static uint64_t value_ack_seq(const struct raft *r, raft_id voter, mono_ms now)
 
 /* Answers the reads whose round of heartbeats a majority has acknowledged. If an earlier round has
  * brought a lease, answers all reads. */
-void read_check_round(struct raft *r)
+void read_answer_confirmed(struct raft *r)
 {
     if (r->reads_count == 0) {
         return;
     }
     bool has_lease = raft_read_lease_remaining(r, r->now) > 0;
-    uint64_t reached = has_lease ? UINT64_MAX : quorum_reached(r, value_ack_seq, r->now);
+    uint64_t reached = has_lease ? UINT64_MAX : quorum_reached_value(r, voter_acked_seq, r->now);
     uint32_t done = 0;
 
-    while (done < r->reads_count && r->reads[done].need_seq <= reached) {
+    while (done < r->reads_count && r->reads[done].required_ack_seq <= reached) {
         answer_read(r, &r->reads[done], 0);
         done++;
     }
     reads_drop_first(r, done);
 }
 
-static uint64_t value_speed(const struct raft *r, raft_id voter, mono_ms now)
+static uint64_t voter_reply_speed(const struct raft *r, raft_id voter, mono_ms now)
 {
     (void)now;
     const struct progress *p = peers_find(r, voter);
 
-    return UINT64_MAX - (p ? p->answer_ms : 0);
+    return UINT64_MAX - (p ? p->round_trip_ms : 0);
 }
 
 /* Returns true if the read lease should be renewed now, so that steady readers never wait. Each
  * round wakes all followers, so it begins only when a quarter of the lease plus two round trips are
  * left. */
-static bool wants_renewal(const struct raft *r, uint32_t lease)
+static bool should_renew_read_lease(const struct raft *r, uint32_t lease)
 {
-    mono_ms round_trip = UINT64_MAX - quorum_reached(r, value_speed, r->now);
+    mono_ms round_trip = UINT64_MAX - quorum_reached_value(r, voter_reply_speed, r->now);
 
-    return r->now >= r->round_after && lease <= lease_read_ms(r) / 4 + 2 * round_trip;
+    return r->now >= r->next_read_round_at && lease <= lease_read_length_ms(r) / 4 + 2 * round_trip;
 }
 
-static void leader_read(struct raft *r, struct pending_read *read)
+static void handle_read_as_leader(struct raft *r, struct pending_read *read)
 {
     /* Until an entry of our own term is committed, our commit index may be lower than what was
      * acknowledged before. Our no-op comes after all of that (trap 38). */
-    read->index = max_u64(r->commit, r->term_start);
+    read->index = max_u64(r->commit, r->term_start_index);
     uint32_t lease = raft_read_lease_remaining(r, r->now);
     if (lease > 0) {
         answer_read(r, read, 0);
-        r->round_wanted |= wants_renewal(r, lease);
+        r->read_round_wanted |= should_renew_read_lease(r, lease);
         return;
     }
-    read->need_seq = r->seq + 1; /* only messages sent from now on count */
+    read->required_ack_seq = r->seq + 1; /* only messages sent from now on count */
     reads_add(r, read);
-    r->round_wanted = true;
+    r->read_round_wanted = true;
 }
 
-mono_ms read_round_due(const struct raft *r)
+mono_ms read_next_heartbeat_at(const struct raft *r)
 {
-    return r->round_wanted ? r->round_after : UINT64_MAX;
+    return r->read_round_wanted ? r->next_read_round_at : UINT64_MAX;
 }
 
 void read_request(struct raft *r, uint64_t token)
@@ -124,27 +124,29 @@ void read_request(struct raft *r, uint64_t token)
     struct pending_read read = {.token = token};
 
     if (r->state == RAFT_LEADER) {
-        leader_read(r, &read);
+        handle_read_as_leader(r, &read);
         return;
     }
     if (r->leader == 0) {
         answer_read(r, &read, -RD_ENO_LEADER);
         return;
     }
-    struct raft_msg *ask = effects_message(r, RAFT_MSG_READ_INDEX, r->leader);
-    ask->seq = read.need_seq = ++r->seq;
-    ask->stamp = read.stamp = r->now;
+    struct raft_msg *ask = effects_begin_message(r, RAFT_MSG_READ_INDEX, r->leader);
+    ask->seq = read.required_ack_seq = ++r->seq;
+    ask->stamp = read.request_sent_at = r->now;
     effects_send(r, !save_hard_is_durable(r));
     reads_add(r, &read);
 }
 
 void read_on_request(struct raft *r, const struct raft_msg *m)
 {
-    struct pending_read read = {
-        .from = m->from, .token = m->seq, .session = m->session, .stamp = m->stamp};
+    struct pending_read read = {.from = m->from,
+                                .token = m->seq,
+                                .member_session = m->session,
+                                .request_sent_at = m->stamp};
 
     if (r->state == RAFT_LEADER && m->term == r->term) {
-        leader_read(r, &read);
+        handle_read_as_leader(r, &read);
     } else {
         answer_read(r, &read, -RD_ENOT_LEADER);
     }
@@ -156,7 +158,7 @@ void read_on_reply(struct raft *r, const struct raft_msg *m)
         return;
     }
     for (uint32_t i = 0; i < r->reads_count; i++) {
-        if (r->reads[i].need_seq == m->seq && r->reads[i].stamp == m->stamp) {
+        if (r->reads[i].required_ack_seq == m->seq && r->reads[i].request_sent_at == m->stamp) {
             struct pending_read read = r->reads[i];
             read.index = m->index;
             r->reads_count--;

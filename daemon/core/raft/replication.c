@@ -13,35 +13,35 @@ void replication_append(struct raft *r, enum raft_entry_type type, struct blob *
         .index = r->log.last + 1, .term = r->term, .type = type, .data = data};
 
     if (r->commit == r->log.last) {
-        r->commit_moved = r->now; /* no entry was waiting for a commit */
+        r->commit_advanced_at = r->now; /* no entry was waiting for a commit */
     }
     rd_assert(raft_log_append(r, &entry) == 0);
     if (type == RAFT_ENTRY_MEMBERSHIP) { /* in force at once (thesis 4.1) */
-        peers_sync(r);
+        peers_sync_with_membership(r);
     }
 }
 
-static uint64_t value_match(const struct raft *r, raft_id voter, mono_ms now)
+static uint64_t voter_match_index(const struct raft *r, raft_id voter, mono_ms now)
 {
     (void)now;
     const struct progress *p = peers_find(r, voter);
 
     if (voter == r->config.id) {
-        return r->saved; /* our own entries count when our disk has them (trap 47) */
+        return r->durable_index; /* our own entries count when our disk has them (trap 47) */
     }
     return p ? p->match : 0;
 }
 
-void replication_commit(struct raft *r)
+void replication_advance_commit(struct raft *r)
 {
-    raft_index reached = quorum_reached(r, value_match, r->now);
+    raft_index reached = quorum_reached_value(r, voter_match_index, r->now);
 
     /* Only entries of the leader's own term are committed by counting (thesis 3.6.2, trap 16). */
     if (reached <= r->commit || rlog_term(&r->log, reached) != r->term) {
         return;
     }
     raft_set_commit(r, reached);
-    r->commit_moved = r->now;
+    r->commit_advanced_at = r->now;
     if (r->commit_notice_deadline == UINT64_MAX) {
         r->commit_notice_deadline = r->now + COMMIT_NOTICE_DELAY_MS;
     }
@@ -58,18 +58,18 @@ static void record_commit_sent(const struct raft *r, struct progress *p, raft_in
     }
 }
 
-static struct raft_msg *append_message(struct raft *r, struct progress *p, raft_index prev)
+static struct raft_msg *new_append_message(struct raft *r, struct progress *p, raft_index prev)
 {
-    struct raft_msg *m = effects_message(r, RAFT_MSG_APPEND, p->id);
+    struct raft_msg *m = effects_begin_message(r, RAFT_MSG_APPEND, p->id);
 
     m->seq = ++r->seq;
     m->stamp = r->now;
-    m->session = p->session;
+    m->session = p->member_session;
     m->index = prev;
     m->log_term = rlog_term(&r->log, prev);
-    m->chain = rlog_chain(&r->log, prev);
+    m->chain = rlog_chain_hash_at(&r->log, prev);
     m->commit = r->commit;
-    m->hint = r->saved;
+    m->hint = r->durable_index;
     record_commit_sent(r, p, r->commit);
     return m;
 }
@@ -79,11 +79,11 @@ static struct raft_msg *append_message(struct raft *r, struct progress *p, raft_
 static void send_heartbeat(struct raft *r, struct progress *p)
 {
     raft_index prev = p->match >= r->log.base.index ? p->match : 0;
-    struct raft_msg *m = append_message(r, p, prev);
+    struct raft_msg *m = new_append_message(r, p, prev);
 
     m->commit = min_u64(r->commit, prev);
     record_commit_sent(r, p, m->commit);
-    p->commit_urgent = p->commit_urgent && m->commit < r->commit;
+    p->needs_commit_for_read = p->needs_commit_for_read && m->commit < r->commit;
     effects_send(r, false);
 }
 
@@ -97,27 +97,27 @@ static void probe_overdue_peers(struct raft *r)
         struct progress *p = &r->peers[i];
         if (p->window_count && p->next > r->log.base.index &&
             r->now >= p->progressed_at + r->config.heartbeat_ms) {
-            append_message(r, p, p->next - 1)->keep_order = true;
+            new_append_message(r, p, p->next - 1)->keep_order = true;
             effects_send(r, false);
         }
     }
 }
 
-void replication_round(struct raft *r)
+void replication_heartbeat_round(struct raft *r)
 {
     for (uint32_t i = 0; i < r->peers_count; i++) {
         send_heartbeat(r, &r->peers[i]);
     }
-    r->round_wanted = false;
-    r->renewal_wanted = false;
-    r->round_at = r->now;
+    r->read_round_wanted = false;
+    r->lease_renewal_wanted = false;
+    r->last_heartbeat_round_at = r->now;
 }
 
 /* Sends the regular heartbeat. An extra round for a read does not postpone it. */
-void replication_heartbeat(struct raft *r)
+void replication_periodic_heartbeat(struct raft *r)
 {
     r->heartbeat_deadline = r->now + r->config.heartbeat_ms;
-    replication_round(r);
+    replication_heartbeat_round(r);
     probe_overdue_peers(r);
     for (uint32_t i = 0; i < r->peers_count; i++) {
         r->peers[i].unanswered_heartbeats++;
@@ -132,16 +132,17 @@ void replication_heartbeat(struct raft *r)
  * 109). */
 static raft_index last_sendable_index(const struct raft *r, const struct progress *p)
 {
-    const struct raft_membership *m = raft_in_force(r);
+    const struct raft_membership *m = membership_in_force(r);
     bool pending = m->index > r->commit && r->memberships_count > 1;
 
     if (pending && membership_is_voter(m - 1, p->id) && !membership_is_voter(m, p->id)) {
         return m->index - 1;
     }
-    return r->commit < r->term_start && !membership_is_voter(m, p->id) ? r->commit : r->log.last;
+    return r->commit < r->term_start_index && !membership_is_voter(m, p->id) ? r->commit
+                                                                             : r->log.last;
 }
 
-static bool may_send(const struct raft *r, const struct progress *p)
+static bool may_send_entries(const struct raft *r, const struct progress *p)
 {
     if (p->state == PROGRESS_SNAPSHOT || p->next > last_sendable_index(r, p)) {
         return false;
@@ -155,7 +156,7 @@ static bool may_send(const struct raft *r, const struct progress *p)
 
 static void send_entries(struct raft *r, struct progress *p)
 {
-    struct raft_msg *m = append_message(r, p, p->next - 1);
+    struct raft_msg *m = new_append_message(r, p, p->next - 1);
     raft_index left = last_sendable_index(r, p) - p->next + 1;
     uint32_t count_max = (uint32_t)min_u64(left, r->config.append_entries_max);
     uint32_t bytes = 0;
@@ -166,7 +167,8 @@ static void send_entries(struct raft *r, struct progress *p)
     for (uint32_t i = 0; i < m->entries_count; i++) {
         bytes += entry_size(&m->entries[i]);
     }
-    progress_sent(p, p->next + m->entries_count - 1, bytes, r->config.inflight_msgs_max, r->now);
+    progress_record_sent(p, p->next + m->entries_count - 1, bytes, r->config.inflight_msgs_max,
+                         r->now);
     effects_send(r, false);
 }
 
@@ -187,13 +189,14 @@ void replication_send(struct raft *r)
     for (uint32_t i = 0; i < r->peers_count; i++) {
         struct progress *p = &r->peers[i];
         if (p->next <= r->log.base.index && p->state != PROGRESS_SNAPSHOT) {
-            progress_needs_snapshot(p);
+            progress_set_needs_snapshot(p);
         }
-        while (may_send(r, p)) {
+        while (may_send_entries(r, p)) {
             send_entries(r, p);
         }
         if (has_new_commit_index(r, p)) {
-            if (notice_due || p->commit_urgent || p->commit_sent < p->awaited_index) {
+            if (notice_due || p->needs_commit_for_read ||
+                p->commit_sent < p->awaited_commit_index) {
                 send_heartbeat(r, p);
             } else {
                 waiting = true;
@@ -212,28 +215,28 @@ void replication_send(struct raft *r)
 static void on_rejected(struct raft *r, struct progress *p, const struct raft_msg *m)
 {
     if (m->index <= p->match || m->index >= p->next || p->state == PROGRESS_SNAPSHOT ||
-        m->seq < p->probed_seq) {
+        m->seq < p->probe_first_seq) {
         return; /* a late or repeated refusal (trap 18) */
     }
     raft_index agree = rlog_last_possible_match(&r->log, m->hint, m->log_term);
 
     agree = agree < m->index ? agree : m->index - 1;
     progress_probe_from(p, max_u64(agree, p->match) + 1);
-    p->probed_seq = r->seq + 1;
+    p->probe_first_seq = r->seq + 1;
 }
 
-void replication_answered(struct raft *r, struct progress *p)
+void replication_after_reply(struct raft *r, struct progress *p)
 {
     if (p->state == PROGRESS_SNAPSHOT && p->match >= r->log.base.index) {
-        progress_probe(p); /* the follower can continue with entries */
+        progress_start_probing(p); /* the follower can continue with entries */
     }
-    progress_round(p, r->log.last, r->now);
-    read_check_round(r);
+    progress_advance_catch_up(p, r->log.last, r->now);
+    read_answer_confirmed(r);
 }
 
 void replication_on_reply(struct raft *r, const struct raft_msg *m)
 {
-    struct progress *p = peers_heard(r, m);
+    struct progress *p = peers_record_reply(r, m);
 
     if (!p) {
         return;
@@ -241,10 +244,10 @@ void replication_on_reply(struct raft *r, const struct raft_msg *m)
     if (m->reject) {
         p->removal_sent_seq = 0; /* the follower did not accept the message about its removal */
         on_rejected(r, p, m);
-    } else if (progress_acked(p, m->index, r->config.inflight_msgs_max, r->now)) {
+    } else if (progress_record_ack(p, m->index, r->config.inflight_msgs_max, r->now)) {
         mono_ms sent = mono_later(m->stamp, r->leader_since);
-        p->append_ms = timing_update_estimate(p->append_ms, r->now - sent);
-        replication_commit(r);
+        p->append_latency_ms = timing_update_estimate(p->append_latency_ms, r->now - sent);
+        replication_advance_commit(r);
     }
-    replication_answered(r, p);
+    replication_after_reply(r, p);
 }

@@ -9,7 +9,7 @@ enum { KEPT_TIMEOUTS = 10 };
 
 /* ---- The leader's side ---- */
 
-bool raft_snapshot_wanted(const struct raft *r, uint32_t number, raft_id *id)
+bool raft_next_snapshot_receiver(const struct raft *r, uint32_t number, raft_id *id)
 {
     for (uint32_t i = 0; i < r->peers_count; i++) {
         const struct progress *p = &r->peers[i];
@@ -22,7 +22,7 @@ bool raft_snapshot_wanted(const struct raft *r, uint32_t number, raft_id *id)
     return false;
 }
 
-bool raft_snapshot_needed(const struct raft *r, raft_id id)
+bool raft_peer_needs_snapshot(const struct raft *r, raft_id id)
 {
     const struct progress *p = peers_find(r, id);
 
@@ -37,9 +37,9 @@ raft_index raft_entries_needed_after(const struct raft *r)
     for (uint32_t i = 0; i < r->peers_count; i++) {
         const struct progress *p = &r->peers[i];
         bool answers = progress_heard_within(p, kept_ms, r->now);
-        raft_index needs = p->state == PROGRESS_SNAPSHOT ? p->snapshot : p->match;
+        raft_index needs = p->state == PROGRESS_SNAPSHOT ? p->snapshot_index : p->match;
         /* any snapshot will do for this follower */
-        bool waits = p->state == PROGRESS_SNAPSHOT && p->snapshot == 0;
+        bool waits = p->state == PROGRESS_SNAPSHOT && p->snapshot_index == 0;
         if (answers && !waits && needs < needed) {
             needed = needs;
         }
@@ -47,50 +47,50 @@ raft_index raft_entries_needed_after(const struct raft *r)
     return needed;
 }
 
-void snapshot_send(struct raft *r, const struct raft_piece *piece)
+void snapshot_send(struct raft *r, const struct raft_snapshot_piece *piece)
 {
     struct progress *p = r->state == RAFT_LEADER ? peers_find(r, piece->to) : NULL;
 
-    r->fx->snapshot_seq = 0;
+    r->fx->sent_piece_seq = 0;
     if (!p || p->state != PROGRESS_SNAPSHOT) {
         return;
     }
-    struct raft_msg *m = effects_message(r, RAFT_MSG_SNAPSHOT, p->id);
+    struct raft_msg *m = effects_begin_message(r, RAFT_MSG_SNAPSHOT, p->id);
     m->seq = ++r->seq;
     m->stamp = r->now;
-    m->session = p->session;
+    m->session = p->member_session;
     m->index = piece->index;
     m->log_term = piece->term;
-    m->chain = piece->chain;
+    m->chain = piece->chain_hash;
     m->commit = r->commit;
     m->offset = piece->offset;
-    m->done = piece->done;
+    m->done = piece->is_last;
     m->data = blob_ref(piece->data);
-    p->snapshot = piece->index;
-    r->fx->snapshot_seq = m->seq;
+    p->snapshot_index = piece->index;
+    r->fx->sent_piece_seq = m->seq;
     effects_send(r, false);
 }
 
 void snapshot_on_reply(struct raft *r, const struct raft_msg *m)
 {
-    struct progress *p = peers_heard(r, m);
+    struct progress *p = peers_record_reply(r, m);
 
     if (!p) {
         return;
     }
     if (m->reject || !m->done) {
-        r->fx->snapshot = m;
-    } else if (progress_acked(p, m->index, r->config.inflight_msgs_max, r->now)) {
-        replication_commit(r); /* the follower has exactly what was sent (trap 41) */
+        r->fx->snapshot_msg = m;
+    } else if (progress_record_ack(p, m->index, r->config.inflight_msgs_max, r->now)) {
+        replication_advance_commit(r); /* the follower has exactly what was sent (trap 41) */
     }
-    replication_answered(r, p);
+    replication_after_reply(r, p);
 }
 
 /* ---- The receiver's side ---- */
 
-static struct raft_msg *reply(struct raft *r, const struct raft_msg *m)
+static struct raft_msg *new_snapshot_reply(struct raft *r, const struct raft_msg *m)
 {
-    struct raft_msg *reply = effects_message(r, RAFT_MSG_SNAPSHOT_REPLY, m->from);
+    struct raft_msg *reply = effects_begin_message(r, RAFT_MSG_SNAPSHOT_REPLY, m->from);
 
     reply->seq = m->seq;
     reply->stamp = m->stamp;
@@ -99,15 +99,16 @@ static struct raft_msg *reply(struct raft *r, const struct raft_msg *m)
     return reply;
 }
 
-static void reply_done(struct raft *r, const struct raft_msg *m)
+static void reply_snapshot_complete(struct raft *r, const struct raft_msg *m)
 {
-    reply(r, m)->done = true;
-    effects_send(r, r->base_reset || m->index > r->saved || !save_hard_is_durable(r));
+    new_snapshot_reply(r, m)->done = true;
+    effects_send(r, r->has_unsaved_log_reset || m->index > r->durable_index ||
+                        !save_hard_is_durable(r));
 }
 
 void snapshot_refuse(struct raft *r, const struct raft_msg *m)
 {
-    reply(r, m)->reject = true;
+    new_snapshot_reply(r, m)->reject = true;
     effects_send(r, !save_hard_is_durable(r));
 }
 
@@ -116,22 +117,22 @@ void snapshot_on_piece(struct raft *r, const struct raft_msg *m)
     if (m->index == 0 || m->log_term > m->term || !follower_accept_leader(r, m)) {
         return; /* not a valid snapshot */
     }
-    bool has_entry = rlog_holds(&r->log, m->index, m->log_term);
+    bool has_entry = rlog_has_entry(&r->log, m->index, m->log_term);
     /* A different entry can be committed here if `raftctl recover` was run on older data than
      * ours. */
     bool is_committed = m->index >= r->log.base.index && m->index <= r->commit;
-    if (has_entry ? rlog_chain(&r->log, m->index) != m->chain : is_committed) {
-        r->fx->diverged = true;
+    if (has_entry ? rlog_chain_hash_at(&r->log, m->index) != m->chain : is_committed) {
+        r->fx->has_log_diverged = true;
         return;
     }
     if (!has_entry && m->index > r->commit) {
-        r->fx->snapshot = m; /* the caller handles it, then sends RAFT_EV_PIECE_TAKEN */
+        r->fx->snapshot_msg = m; /* the caller handles it, then sends RAFT_EV_PIECE_TAKEN */
         return;
     }
     if (m->index > r->commit) {
         raft_set_commit(r, m->index);
     }
-    reply_done(r, m);
+    reply_snapshot_complete(r, m);
 }
 
 void snapshot_answer_piece(struct raft *r, const struct raft_event *event)
@@ -141,18 +142,18 @@ void snapshot_answer_piece(struct raft *r, const struct raft_event *event)
     if (m->term != r->term) {
         return;
     }
-    struct raft_msg *answer = reply(r, m);
+    struct raft_msg *answer = new_snapshot_reply(r, m);
     answer->offset = event->snapshot.offset;
-    answer->hint = event->snapshot.held;
+    answer->hint = event->snapshot.buffered_end;
     answer->reject = event->snapshot.reject;
     effects_send(r, !save_hard_is_durable(r));
 }
 
-void snapshot_installed(struct raft *r, const struct raft_msg *m, const struct raft_point *p)
+void snapshot_installed(struct raft *r, const struct raft_msg *m, const struct raft_log_point *p)
 {
-    if (compaction_install(r, p)) {
-        r->fx->diverged = true;
+    if (compaction_install_snapshot(r, p)) {
+        r->fx->has_log_diverged = true;
     } else if (m->term == r->term) {
-        reply_done(r, m);
+        reply_snapshot_complete(r, m);
     }
 }

@@ -10,37 +10,37 @@ enum {
     TRANSFER_HEARD_BEATS = 3,
 };
 
-mono_ms target_heard_window(const struct raft *r)
+mono_ms target_max_silence_ms(const struct raft *r)
 {
     return TRANSFER_HEARD_BEATS * (mono_ms)r->config.heartbeat_ms;
 }
 
-static bool was_heard(const struct raft *r, const struct progress *p)
+static bool was_heard_recently(const struct raft *r, const struct progress *p)
 {
-    return progress_is_responsive(p) && r->now <= p->contact + target_heard_window(r);
+    return progress_is_responsive(p) && r->now <= p->last_reply_at + target_max_silence_ms(r);
 }
 
 /* Returns true if this node has not led for long enough to have heard all followers. */
 static bool is_new_leader(const struct raft *r)
 {
-    return r->now < r->leader_since + target_heard_window(r);
+    return r->now < r->leader_since + target_max_silence_ms(r);
 }
 
 /* Returns true if it is too early to call the member silent. A paused leader sends and hears
  * nothing, so a member is silent only after it was sent enough heartbeats. These are counted and
  * not timed, so the wait ends however late they are sent. */
-static bool may_answer_yet(const struct raft *r, const struct progress *p)
+static bool is_too_early_for_silence(const struct raft *r, const struct progress *p)
 {
     return is_new_leader(r) || p->unanswered_heartbeats < TRANSFER_HEARD_BEATS;
 }
 
-int target_check_silence(const struct raft *r, const struct progress *p, struct raft_reason *why)
+int target_check_reachable(const struct raft *r, const struct progress *p, struct raft_reason *why)
 {
-    if (was_heard(r, p)) {
+    if (was_heard_recently(r, p)) {
         return 0;
     }
-    if (p->contact == 0) {
-        return may_answer_yet(r, p)
+    if (p->last_reply_at == 0) {
+        return is_too_early_for_silence(r, p)
                    ? raft_refuse(why, -RD_ENOT_READY, "@ has not been heard yet in term #", p->id,
                                  r->term, 0)
                    : raft_refuse(why, -RD_EUNREACHABLE, "@ has not been heard in this term", p->id,
@@ -49,22 +49,23 @@ int target_check_silence(const struct raft *r, const struct progress *p, struct 
     if (!progress_is_responsive(p)) {
         return raft_refuse(why, -RD_EUNREACHABLE,
                            "the link to @ is down, it was last heard # ms ago", p->id,
-                           r->now - p->contact, 0);
+                           r->now - p->last_reply_at, 0);
     }
-    if (may_answer_yet(r, p)) {
+    if (is_too_early_for_silence(r, p)) {
         return raft_refuse(why, -RD_ENOT_READY,
                            "@ was last heard # ms ago, but only # heartbeats were sent since: "
                            "try again",
-                           p->id, r->now - p->contact, p->unanswered_heartbeats);
+                           p->id, r->now - p->last_reply_at, p->unanswered_heartbeats);
     }
     return raft_refuse(why, -RD_EUNREACHABLE,
                        "@ was last heard # ms ago, more than the # ms that count as reachable",
-                       p->id, r->now - p->contact, target_heard_window(r));
+                       p->id, r->now - p->last_reply_at, target_max_silence_ms(r));
 }
 
 /* Refuses a target that cannot store entries now, because the handover would hold writes back and
  * then fail. */
-static int check_ability(const struct raft *r, const struct progress *p, struct raft_reason *why)
+static int check_can_store_entries(const struct raft *r, const struct progress *p,
+                                   struct raft_reason *why)
 {
     static const char *const texts[RAFT_ABILITY_COUNT] = {
         [RAFT_BEHIND] = "@ has # of # entries, and is far behind: wait until it has caught up",
@@ -72,16 +73,16 @@ static int check_ability(const struct raft *r, const struct progress *p, struct 
             "@ has # of # entries, and needs a snapshot: wait until it has caught up",
         [RAFT_STALLED] = "@ has # of # entries, and its disk is stalled: repair it first",
     };
-    enum raft_ability ability = ability_to_store(r, p, r->now);
+    enum raft_write_ability ability = ability_to_store(r, p, r->now);
 
     return raft_can_write(ability)
                ? 0
                : raft_refuse(why, -RD_ENOT_CAUGHT_UP, texts[ability], p->id, p->match, r->log.last);
 }
 
-int target_check(const struct raft *r, raft_id id, struct raft_reason *why)
+int target_check_eligible(const struct raft *r, raft_id id, struct raft_reason *why)
 {
-    const struct raft_member *member = membership_find(raft_in_force(r), id);
+    const struct raft_member *member = membership_find(membership_in_force(r), id);
 
     if (!member) {
         return raft_refuse(why, -RD_ENOT_FOUND, "@ is no member", id, 0, 0);
@@ -92,8 +93,8 @@ int target_check(const struct raft *r, raft_id id, struct raft_reason *why)
     if (member->role != RAFT_VOTER) {
         return raft_refuse(why, -RD_ENO_TARGET, "@ is a learner: only voters can lead", id, 0, 0);
     }
-    int code = target_check_silence(r, peers_find(r, id), why);
-    code = code ? code : check_ability(r, peers_find(r, id), why);
+    int code = target_check_reachable(r, peers_find(r, id), why);
+    code = code ? code : check_can_store_entries(r, peers_find(r, id), why);
     return code ? code : reach_check_successor(r, id, why);
 }
 
@@ -101,7 +102,7 @@ int target_check(const struct raft *r, raft_id id, struct raft_reason *why)
  * may be failing itself. */
 static bool failed_to_take_over(const struct raft *r, raft_id id)
 {
-    return id == r->transfer_failed &&
+    return id == r->failed_transfer_target &&
            r->now < r->transfer_failed_at +
                         TRANSFER_FAILED_TIMEOUTS * (mono_ms)r->config.election_timeout_ms;
 }
@@ -112,7 +113,9 @@ static mono_ms catch_up_time(const struct raft *r, const struct progress *p)
 {
     uint64_t rest = r->log.last - p->match;
 
-    return p->round_size > 0 ? rest * (p->round_took + 1) / p->round_size : rest;
+    return p->last_catch_up_entries > 0
+               ? rest * (p->last_catch_up_ms + 1) / p->last_catch_up_entries
+               : rest;
 }
 
 /* Returns the follower's recent time to store an entry, or the time that the current entry has
@@ -121,50 +124,51 @@ static mono_ms time_to_store(const struct raft *r, const struct progress *p)
 {
     mono_ms waits = p->window_count ? r->now - p->progressed_at : 0;
 
-    return max_u64(waits, p->append_ms);
+    return max_u64(waits, p->append_latency_ms);
 }
 
 /* Returns the follower's time to catch up and store an entry, in steps of a quarter of the election
  * timeout, so that small differences do not count. */
-static uint64_t slowness(const struct raft *r, const struct progress *p)
+static uint64_t takeover_delay_steps(const struct raft *r, const struct progress *p)
 {
     return (time_to_store(r, p) + catch_up_time(r, p)) / (r->config.election_timeout_ms / 4 + 1);
 }
 
-void raft_set_host(struct raft *r, raft_id id, struct successor_host host)
+void raft_set_member_host_facts(struct raft *r, raft_id id, struct successor_host host)
 {
     struct progress *p = peers_find(r, id);
 
     if (p) {
-        p->host = host;
+        p->host_facts = host;
     }
 }
 
-void raft_set_damaged(struct raft *r, raft_id id, bool is_damaged)
+void raft_set_member_damaged(struct raft *r, raft_id id, bool is_damaged)
 {
     struct progress *p = peers_find(r, id);
 
     if (p) {
-        p->is_damaged = is_damaged;
+        p->has_damaged_state = is_damaged;
     }
 }
 
-static struct successor successor_facts(const struct raft *r, const struct transfer *t,
-                                        const struct progress *p)
+static struct successor_candidate
+successor_facts(const struct raft *r, const struct transfer_state *t, const struct progress *p)
 {
     struct raft_reason why;
 
-    return (struct successor){.id = p->id,
-                              .can_be_elected = reach_check_successor(r, p->id, &why) == 0,
-                              .has_space = p->disk != RAFT_LOW,
-                              .is_damaged = p->is_damaged,
-                              .host = p->host,
-                              .reachable_voters = reach_voter_count(r, p->id),
-                              .has_declined = failed_to_take_over(r, p->id),
-                              .cut_off_weight = reach_cut_off_weight(r, p->id),
-                              .is_requester = p->id == t->asker,
-                              .slowness = slowness(r, p),
-                              .match = p->match};
+    return (struct successor_candidate){.id = p->id,
+                                        .can_be_elected =
+                                            reach_check_successor(r, p->id, &why) == 0,
+                                        .has_space = p->disk_ability != RAFT_LOW,
+                                        .has_damaged_state = p->has_damaged_state,
+                                        .host = p->host_facts,
+                                        .reachable_voters = reach_count_linked_voters(r, p->id),
+                                        .has_failed_takeover = failed_to_take_over(r, p->id),
+                                        .cut_off_members_weight = reach_cut_off_weight(r, p->id),
+                                        .is_requester = p->id == t->requester_id,
+                                        .takeover_delay_steps = takeover_delay_steps(r, p),
+                                        .match = p->match};
 }
 
 static bool is_listed(const raft_id ids[RAFT_VOTERS_MAX], raft_id id)
@@ -178,18 +182,18 @@ static bool is_listed(const raft_id ids[RAFT_VOTERS_MAX], raft_id id)
 }
 
 /* Returns true if the handover `t` allows this voter as a target and has not tried it yet. */
-static bool is_untried_target(const struct transfer *t, const struct progress *p)
+static bool is_untried_target(const struct transfer_state *t, const struct progress *p)
 {
-    return p->id != t->target && !is_listed(t->tried, p->id) &&
-           (!t->among[0] || is_listed(t->among, p->id));
+    return p->id != t->target && !is_listed(t->tried_targets, p->id) &&
+           (!t->allowed_targets[0] || is_listed(t->allowed_targets, p->id));
 }
 
-int target_choose(const struct raft *r, const struct transfer *t, raft_id *out,
+int target_choose(const struct raft *r, const struct transfer_state *t, raft_id *out,
                   struct raft_reason *why)
 {
-    const struct raft_membership *m = raft_in_force(r);
-    struct successor voters[RAFT_VOTERS_MAX];
-    uint32_t others = membership_voters(m) - 1, count = 0;
+    const struct raft_membership *m = membership_in_force(r);
+    struct successor_candidate voters[RAFT_VOTERS_MAX];
+    uint32_t others = membership_voter_count(m) - 1, count = 0;
     bool soon = is_new_leader(r) && others > 0;
     struct raft_reason silent, unable = {0};
 
@@ -198,13 +202,13 @@ int target_choose(const struct raft *r, const struct transfer *t, raft_id *out,
         if (!p || m->members[i].role != RAFT_VOTER || !is_untried_target(t, p)) {
             continue;
         }
-        int silence = target_check_silence(r, p, &silent);
+        int silence = target_check_reachable(r, p, &silent);
         soon = soon || silence == -RD_ENOT_READY;
-        if (silence == 0 && check_ability(r, p, &unable) == 0) {
+        if (silence == 0 && check_can_store_entries(r, p, &unable) == 0) {
             voters[count++] = successor_facts(r, t, p);
         }
     }
-    const struct successor *best = successor_choose(voters, count, r->had_application);
+    const struct successor_candidate *best = successor_choose(voters, count, r->had_application);
     if (!best && !soon && unable.text) {
         *why = unable;
         return -RD_ENOT_CAUGHT_UP;
@@ -217,7 +221,7 @@ int target_choose(const struct raft *r, const struct transfer *t, raft_id *out,
         return raft_refuse(why, soon ? -RD_ENOT_READY : -RD_ENO_TARGET,
                            others ? "0 of # other voters were heard within # ms"
                                   : "there is no other voter to hand over to",
-                           others, target_heard_window(r), 0);
+                           others, target_max_silence_ms(r), 0);
     }
     *out = best->id;
     return 0;
@@ -225,11 +229,11 @@ int target_choose(const struct raft *r, const struct transfer *t, raft_id *out,
 
 bool target_is_quicker(const struct raft *r, const struct progress *next, const struct progress *p)
 {
-    if (slowness(r, next) >= slowness(r, p)) {
+    if (takeover_delay_steps(r, next) >= takeover_delay_steps(r, p)) {
         return false;
     }
-    const struct successor both[] = {successor_facts(r, &r->transfer, p),
-                                     successor_facts(r, &r->transfer, next)};
+    const struct successor_candidate both[] = {successor_facts(r, &r->transfer, p),
+                                               successor_facts(r, &r->transfer, next)};
     return successor_choose(both, 2, r->had_application)->id == next->id;
 }
 
@@ -239,7 +243,8 @@ bool target_is_quicker(const struct raft *r, const struct progress *next, const 
  * the target is. */
 bool target_keeps_up(const struct raft *r, const struct progress *p)
 {
-    mono_ms left = left_until(r, r->transfer.deadline) * 3 / 4;
+    mono_ms left = ms_left_until(r, r->transfer.deadline) * 3 / 4;
 
-    return p->round_size > 0 && r->now - p->round_began <= left && catch_up_time(r, p) <= left;
+    return p->last_catch_up_entries > 0 && r->now - p->catch_up_began_at <= left &&
+           catch_up_time(r, p) <= left;
 }

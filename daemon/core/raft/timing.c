@@ -17,7 +17,7 @@ uint32_t timing_update_estimate(uint32_t known_ms, mono_ms took)
     return ms >= known_ms ? ms : (known_ms * 3 + ms) / 4;
 }
 
-void timing_save_taken(struct raft *r)
+void timing_on_save_started(struct raft *r)
 {
     r->timing.save_began = r->now;
 }
@@ -35,12 +35,12 @@ void timing_save_finished(struct raft *r)
 /* Records when the vote requests leave, which is when this node's own vote is durable. */
 void timing_votes_requested(struct raft *r)
 {
-    r->timing.asked_at = r->now;
+    r->timing.votes_requested_at = r->now;
 }
 
-void timing_paused(struct raft *r)
+void timing_reset_after_pause(struct raft *r)
 {
-    r->timing.save_began = r->timing.asked_at = r->now;
+    r->timing.save_began = r->timing.votes_requested_at = r->now;
 }
 
 /* Measures how long the reply `m` took. Replies are ignored once there is a leader, because they
@@ -48,28 +48,28 @@ void timing_paused(struct raft *r)
 void timing_reply_received(struct raft *r, const struct raft_msg *m)
 {
     struct election_timing *p = &r->timing;
-    mono_ms asked = mono_later(m->stamp, p->asked_at);
+    mono_ms asked = mono_later(m->stamp, p->votes_requested_at);
 
-    if (r->leader || m->stamp == 0 || asked > r->now || !answers_since(r, m, r->seq_start)) {
+    if (r->leader || m->stamp == 0 || asked > r->now || !is_reply_after_seq(r, m, r->initial_seq)) {
         return;
     }
-    p->reply_ms = timing_update_estimate(p->reply_ms, r->now - asked);
+    p->vote_reply_ms = timing_update_estimate(p->vote_reply_ms, r->now - asked);
     if (m->type == RAFT_MSG_PRE_VOTE_REPLY) {
-        p->pre_ms = timing_update_estimate(p->pre_ms, r->now - asked);
+        p->pre_vote_reply_ms = timing_update_estimate(p->pre_vote_reply_ms, r->now - asked);
     }
 }
 
 static void reset_yielding(struct election_timing *p)
 {
     p->yields_until = 0;
-    p->insists = false;
+    p->has_stopped_yielding = false;
 }
 
 void timing_term_began(struct raft *r)
 {
     struct election_timing *p = &r->timing;
 
-    p->leaderless = p->had_leader ? 0 : p->leaderless + 1;
+    p->leaderless_terms = p->had_leader ? 0 : p->leaderless_terms + 1;
     p->had_leader = false;
     reset_yielding(p);
 }
@@ -83,7 +83,7 @@ void timing_leader_heard(struct raft *r)
 static mono_ms vote_duration(const struct raft *r)
 {
     /* a commit may have to wait for the one before */
-    return (mono_ms)r->timing.save_ms * 2 + r->timing.reply_ms;
+    return (mono_ms)r->timing.save_ms * 2 + r->timing.vote_reply_ms;
 }
 
 bool timing_votes_are_slow(const struct raft *r)
@@ -93,7 +93,7 @@ bool timing_votes_are_slow(const struct raft *r)
 
 mono_ms timing_pre_vote_wait(const struct raft *r)
 {
-    return (mono_ms)r->timing.pre_ms * 3 / 2;
+    return (mono_ms)r->timing.pre_vote_reply_ms * 3 / 2;
 }
 
 /* Adds the time of a save to timing_pre_vote_wait(). The candidate's disk is assumed to be as fast
@@ -105,7 +105,7 @@ mono_ms timing_vote_request_wait(const struct raft *r)
 
 /* Returns the milliseconds for which this node delays its own campaign in favor of another
  * candidate. */
-mono_ms timing_candidate_wait(const struct raft *r)
+mono_ms timing_yield_delay_ms(const struct raft *r)
 {
     return r->config.election_timeout_ms / 4 + timing_vote_request_wait(r);
 }
@@ -113,7 +113,7 @@ mono_ms timing_candidate_wait(const struct raft *r)
 /* Returns true if this node still yields to other pre-candidates. Another candidate may be unable
  * to win and keep asking, so this node yields only for a few rounds, and then runs one whole round
  * of its own. */
-bool timing_should_yield(struct raft *r)
+bool timing_should_yield_to_rival(struct raft *r)
 {
     struct election_timing *p = &r->timing;
 
@@ -128,15 +128,15 @@ void timing_pre_vote_began(struct raft *r)
 {
     struct election_timing *p = &r->timing;
 
-    if (p->insists) {
+    if (p->has_stopped_yielding) {
         reset_yielding(p);
     }
-    p->insists = p->yields_until && r->now >= p->yields_until;
+    p->has_stopped_yielding = p->yields_until && r->now >= p->yields_until;
 }
 
 mono_ms timing_replication_wait(const struct raft *r)
 {
-    return timing_clamp(r, vote_duration(r) * 3 / 2);
+    return timing_clamp_timeout(r, vote_duration(r) * 3 / 2);
 }
 
 /* Returns the milliseconds to allow for an election. The time grows after terms without a
@@ -146,11 +146,11 @@ static mono_ms vote_timeout(const struct raft *r)
     const struct election_timing *p = &r->timing;
 
     /* One term without a leader is an ordinary split vote. */
-    uint32_t doubled = p->leaderless > 1 ? p->leaderless - 1 : 0;
-    return timing_clamp(r, timing_replication_wait(r) << min_u64(doubled, DOUBLED_MAX));
+    uint32_t doubled = p->leaderless_terms > 1 ? p->leaderless_terms - 1 : 0;
+    return timing_clamp_timeout(r, timing_replication_wait(r) << min_u64(doubled, DOUBLED_MAX));
 }
 
-mono_ms timing_clamp(const struct raft *r, mono_ms time)
+mono_ms timing_clamp_timeout(const struct raft *r, mono_ms time)
 {
     mono_ms timeout = r->config.election_timeout_ms;
 
@@ -161,10 +161,10 @@ mono_ms timing_clamp(const struct raft *r, mono_ms time)
 /* Returns the time to allow for the vote that this node has just requested or granted. If that
  * exceeds the election timeout, the node supports no other candidate meanwhile, because a new term
  * would end this election. */
-uint32_t timing_vote_began(struct raft *r)
+uint32_t timing_start_vote_timeout(struct raft *r)
 {
     uint32_t time = (uint32_t)vote_timeout(r);
 
-    r->vote_until = time > r->config.election_timeout_ms ? r->now + time : 0;
+    r->vote_pending_until = time > r->config.election_timeout_ms ? r->now + time : 0;
     return time;
 }

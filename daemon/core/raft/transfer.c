@@ -29,10 +29,10 @@ static const char *const decline_texts[RAFT_DECLINE_COUNT] = {
     [RAFT_DECLINE_RETIRING] = "@ declined: it is about to stop",
 };
 
-void raft_set_application(struct raft *r, bool had_one, uint32_t grace_ms)
+void raft_set_application_facts(struct raft *r, bool had_one, uint32_t grace_ms)
 {
     r->had_application = had_one;
-    r->grace_ms = grace_ms;
+    r->holder_stop_grace_ms = grace_ms;
 }
 
 /* Returns the milliseconds that the target gets to take over. It has to store a term, and the
@@ -40,7 +40,7 @@ void raft_set_application(struct raft *r, bool had_one, uint32_t grace_ms)
  * uses its own times. */
 static mono_ms takeover_time(const struct raft *r, const struct progress *p)
 {
-    mono_ms known = timing_clamp(r, 3 * (mono_ms)p->append_ms);
+    mono_ms known = timing_clamp_timeout(r, 3 * (mono_ms)p->append_latency_ms);
     mono_ms own = timing_replication_wait(r);
 
     return max_u64(known, own);
@@ -52,27 +52,29 @@ static mono_ms takeover_time(const struct raft *r, const struct progress *p)
  * leader go through here. */
 static void enter_phase(struct raft *r, enum transfer_phase phase)
 {
-    struct transfer *t = &r->transfer;
+    struct transfer_state *t = &r->transfer;
     const enum transfer_phase before = t->phase;
 
-    rd_assert(r->state == RAFT_LEADER && membership_is_voter(raft_in_force(r), t->target));
+    rd_assert(r->state == RAFT_LEADER && membership_is_voter(membership_in_force(r), t->target));
     switch (phase) {
     case TRANSFER_WAIT:
-        rd_assert(before == TRANSFER_NONE && r->commit >= r->term_start);
-        rd_assert(r->commit >= raft_in_force(r)->index);
+        rd_assert(before == TRANSFER_NONE && r->commit >= r->term_start_index);
+        rd_assert(r->commit >= membership_in_force(r)->index);
         break;
     case TRANSFER_CATCH_UP:
-        rd_assert(transfer_is_waiting(before) && r->now >= t->waits_until);
-        t->stop_by = before == TRANSFER_STOP ? 0 : t->stop_by; /* programs stop only once */
+        rd_assert(transfer_waits_for_apps(before) && r->now >= t->waits_until);
+        t->holder_stop_deadline =
+            before == TRANSFER_STOP ? 0 : t->holder_stop_deadline; /* programs stop only once */
         break;
     case TRANSFER_STOP:
-        rd_assert(before == TRANSFER_CATCH_UP && r->grace_ms && r->now < t->stop_by);
+        rd_assert(before == TRANSFER_CATCH_UP && r->holder_stop_grace_ms &&
+                  r->now < t->holder_stop_deadline);
         break;
     case TRANSFER_HOLD: /* a leader that cannot commit skips the earlier phases */
-        rd_assert(before != TRANSFER_SENT && t->seq == 0);
+        rd_assert(before != TRANSFER_SENT && t->timeout_now_seq == 0);
         break;
     case TRANSFER_SENT: /* again for each further target */
-        rd_assert(t->seq == 0 && (before >= TRANSFER_HOLD || r->now >= t->deadline));
+        rd_assert(t->timeout_now_seq == 0 && (before >= TRANSFER_HOLD || r->now >= t->deadline));
         rd_assert(peers_find(r, t->target)->match == r->log.last);
         break;
     case TRANSFER_NONE:
@@ -84,7 +86,7 @@ static void enter_phase(struct raft *r, enum transfer_phase phase)
 
 void transfer_end_expired_wait(struct raft *r)
 {
-    if (transfer_is_waiting(r->transfer.phase) && r->now >= r->transfer.waits_until) {
+    if (transfer_waits_for_apps(r->transfer.phase) && r->now >= r->transfer.waits_until) {
         enter_phase(r, TRANSFER_CATCH_UP);
     }
 }
@@ -93,7 +95,7 @@ void transfer_end_expired_wait(struct raft *r)
 
 /* Returns the latest end of the wait for the claims. The rest of the handover keeps half of the
  * request's timeout, and at least the time of an election. */
-static mono_ms latest_start(const struct raft *r, uint32_t timeout_ms)
+static mono_ms claims_wait_deadline(const struct raft *r, uint32_t timeout_ms)
 {
     const mono_ms kept =
         max_u64(timeout_ms / 2, takeover_time(r, peers_find(r, r->transfer.target)));
@@ -103,18 +105,19 @@ static mono_ms latest_start(const struct raft *r, uint32_t timeout_ms)
 
 /* Returns the time by which the programs must have stopped. The rest of the handover keeps the time
  * of two elections, or half of the request's timeout if that is less. */
-static mono_ms latest_stop(const struct raft *r, const struct raft_transfer *request)
+static mono_ms program_stop_deadline(const struct raft *r,
+                                     const struct raft_transfer_request *request)
 {
     const mono_ms kept = 2 * takeover_time(r, peers_find(r, r->transfer.target));
 
-    return r->now + request->grace_ms + request->timeout_ms -
+    return r->now + request->holder_stop_grace_ms + request->timeout_ms -
            min_u64(kept, request->timeout_ms / 2);
 }
 
 /* Sets the end of the current wait, and the target's deadline, which counts from that end. */
-static void wait_until(struct raft *r, mono_ms end)
+static void set_wait_end(struct raft *r, mono_ms end)
 {
-    struct transfer *t = &r->transfer;
+    struct transfer_state *t = &r->transfer;
 
     rd_assert(t->phase < TRANSFER_HOLD);
     t->waits_until = mono_later(r->now, end);
@@ -122,26 +125,28 @@ static void wait_until(struct raft *r, mono_ms end)
     transfer_end_expired_wait(r);
 }
 
-static void begin_wait(struct raft *r, uint32_t timeout_ms)
+static void begin_claims_wait(struct raft *r, uint32_t timeout_ms)
 {
-    const mono_ms left = timeout_ms ? left_until(r, r->claim_issued_until) : 0;
+    const mono_ms left = timeout_ms ? ms_left_until(r, r->claim_issued_until) : 0;
 
     enter_phase(r, TRANSFER_WAIT);
-    r->transfer.claims_end = left ? r->claim_issued_until : 0;
-    wait_until(r, r->now + left - min_u64(left, TRANSFER_LEAD_MS));
+    r->transfer.claims_end_at = left ? r->claim_issued_until : 0;
+    set_wait_end(r, r->now + left - min_u64(left, TRANSFER_LEAD_MS));
 }
 
 /* Shortens the handover's waits to fit the timeout of this request. */
-static void limit_waits(struct raft *r, const struct raft_transfer *request)
+static void fit_waits_to_timeout(struct raft *r, const struct raft_transfer_request *request)
 {
-    struct transfer *t = &r->transfer;
+    struct transfer_state *t = &r->transfer;
 
-    t->stop_by = mono_earlier(t->stop_by, latest_stop(r, request));
-    if (transfer_is_waiting(t->phase)) {
-        const mono_ms latest =
-            t->phase == TRANSFER_STOP ? t->stop_by : latest_start(r, request->timeout_ms);
+    t->holder_stop_deadline =
+        mono_earlier(t->holder_stop_deadline, program_stop_deadline(r, request));
+    if (transfer_waits_for_apps(t->phase)) {
+        const mono_ms latest = t->phase == TRANSFER_STOP
+                                   ? t->holder_stop_deadline
+                                   : claims_wait_deadline(r, request->timeout_ms);
 
-        wait_until(r, mono_earlier(t->waits_until, latest));
+        set_wait_end(r, mono_earlier(t->waits_until, latest));
     }
 }
 
@@ -153,73 +158,76 @@ static mono_ms resume_claims(struct raft *r, mono_ms end)
     const mono_ms run_out =
         r->claim_issued_until - min_u64(r->claim_issued_until, TRANSFER_LEAD_MS);
 
-    r->transfer.claims_end = mono_later(end, r->claim_issued_until);
-    return mono_later(end, mono_earlier(run_out, r->transfer.stop_by));
+    r->transfer.claims_end_at = mono_later(end, r->claim_issued_until);
+    return mono_later(end, mono_earlier(run_out, r->transfer.holder_stop_deadline));
 }
 
 /* Sets the end of the wait for the programs, according to the holders that are left. A holder
  * learns of the wait with its next renewal, and needs a moment to release its claim. */
-static void update_stop_wait(struct raft *r)
+static void update_program_stop_wait(struct raft *r)
 {
-    const struct transfer *t = &r->transfer;
-    const mono_ms end = t->stop_began + r->grace_ms + r->config.election_timeout_ms;
-    const mono_ms stopped = r->grace_ms ? mono_earlier(t->stop_by, end) : r->now;
-    const bool is_slow = r->now >= t->stop_began + lease_ms(r);
+    const struct transfer_state *t = &r->transfer;
+    const mono_ms end =
+        t->holder_stop_began_at + r->holder_stop_grace_ms + r->config.election_timeout_ms;
+    const mono_ms stopped =
+        r->holder_stop_grace_ms ? mono_earlier(t->holder_stop_deadline, end) : r->now;
+    const bool is_slow = r->now >= t->holder_stop_began_at + lease_length_ms(r);
 
-    wait_until(r, is_slow ? resume_claims(r, stopped) : stopped);
+    set_wait_end(r, is_slow ? resume_claims(r, stopped) : stopped);
 }
 
 /* Begins the wait for the holders' programs to stop. Returns false if there are none, or no time is
  * left. At first other clients get no claims, because the successor would have to wait for these
  * even if the programs stop quickly. */
-static bool begin_stop(struct raft *r)
+static bool begin_program_stop_wait(struct raft *r)
 {
-    struct transfer *t = &r->transfer;
+    struct transfer_state *t = &r->transfer;
 
-    if (!r->grace_ms || r->now >= t->stop_by) {
+    if (!r->holder_stop_grace_ms || r->now >= t->holder_stop_deadline) {
         return false;
     }
     enter_phase(r, TRANSFER_STOP);
-    t->stop_began = r->now;
-    t->claims_end = t->claims_end ? t->claims_end : r->now;
-    update_stop_wait(r);
+    t->holder_stop_began_at = r->now;
+    t->claims_end_at = t->claims_end_at ? t->claims_end_at : r->now;
+    update_program_stop_wait(r);
     return true;
 }
 
 /* ---- Beginning ---- */
 
-void transfer_request(struct raft *r, const struct raft_transfer *request)
+void transfer_request(struct raft *r, const struct raft_transfer_request *request)
 {
     raft_id target = request->target;
-    struct transfer t = {.is_named = target != 0,
-                         .pins_target = target != 0 && !request->no_pin,
-                         .stop_by = UINT64_MAX,
-                         .asker = request->asker};
+    struct transfer_state t = {.is_target_named = target != 0,
+                               .pins_target = target != 0 && !request->target_may_hand_over,
+                               .holder_stop_deadline = UINT64_MAX,
+                               .requester_id = request->requester_id};
     struct raft_reason why = {0};
     bool joins = r->transfer.phase && (target == 0 || target == r->transfer.target);
 
-    memcpy(t.among, request->among, sizeof t.among);
+    memcpy(t.allowed_targets, request->allowed_targets, sizeof t.allowed_targets);
     int code = joins ? 0 : change_check_allowed(r, &why);
     if (code == 0 && !joins) {
-        code = target ? target_check(r, target, &why) : target_choose(r, &t, &target, &why);
+        code =
+            target ? target_check_eligible(r, target, &why) : target_choose(r, &t, &target, &why);
         /* Keep the leadership if no majority can write: this leader still serves reads and renews
          * leases, but a successor could not begin to. */
-        code = code ? code : ability_check(r, raft_in_force(r), &why);
+        code = code ? code : ability_check_write_quorum(r, membership_in_force(r), &why);
     }
     if (code == 0 && !joins) {
         t.target = target;
         r->transfer = t;
-        begin_wait(r, request->timeout_ms);
+        begin_claims_wait(r, request->timeout_ms);
     }
     if (code == 0) {
-        limit_waits(r, request);
+        fit_waits_to_timeout(r, request);
     }
-    if (joins && t.is_named) {
-        r->transfer.is_named = true;
+    if (joins && t.is_target_named) {
+        r->transfer.is_target_named = true;
         r->transfer.pins_target |= t.pins_target;
     }
     r->fx->transfer_target = code ? 0 : r->transfer.target;
-    effects_refuse(r, code, &why);
+    effects_set_request_result(r, code, &why);
 }
 
 /* Starts an urgent handover. What this leader has sent is on other disks, and a voter that has all
@@ -228,8 +236,8 @@ void transfer_request(struct raft *r, const struct raft_transfer *request)
  * any uncommitted change too. */
 bool transfer_start_urgent(struct raft *r, const char *reason, uint64_t number)
 {
-    mono_ms deadline = r->now + target_heard_window(r);
-    struct transfer t = {.deadline = deadline};
+    mono_ms deadline = r->now + target_max_silence_ms(r);
+    struct transfer_state t = {.deadline = deadline};
     struct raft_reason why;
 
     if (!r->transfer.phase) {
@@ -242,13 +250,13 @@ bool transfer_start_urgent(struct raft *r, const char *reason, uint64_t number)
         enter_phase(r, TRANSFER_HOLD);
         r->transfer.deadline = mono_earlier(r->transfer.deadline, deadline);
     }
-    effects_reason(r, reason, number);
+    effects_set_role_reason(r, reason, number);
     return true;
 }
 
 void transfer_step_down(struct raft *r, const char *reason)
 {
-    role_follow(r, r->term, 0, reason, r->now - r->commit_moved);
+    role_follow(r, r->term, 0, reason, r->now - r->commit_advanced_at);
     r->election_deadline += STUCK_TIMEOUTS * (mono_ms)r->config.election_timeout_ms;
 }
 
@@ -260,11 +268,11 @@ static void send_timeout_now(struct raft *r)
 
     enter_phase(r, TRANSFER_SENT); /* before sending: no lease and no claim from now on */
     r->transfer.deadline = r->now + takeover_time(r, p);
-    r->takeover_ms = 2 * (uint32_t)takeover_time(r, p);
-    struct raft_msg *m = effects_message(r, RAFT_MSG_TIMEOUT_NOW, p->id);
-    m->seq = r->transfer.seq = ++r->seq;
+    r->takeover_timeout_ms = 2 * (uint32_t)takeover_time(r, p);
+    struct raft_msg *m = effects_begin_message(r, RAFT_MSG_TIMEOUT_NOW, p->id);
+    m->seq = r->transfer.timeout_now_seq = ++r->seq;
     m->stamp = r->now;
-    m->session = p->session;
+    m->session = p->member_session;
     m->transfer = !r->transfer.pins_target;
     m->index = r->log.last;
     m->log_term = rlog_last_term(&r->log);
@@ -275,7 +283,7 @@ static void send_timeout_now(struct raft *r)
 /* Returns true if the target has all entries, and has not been sent TimeoutNow yet. */
 static bool target_is_ready(const struct raft *r, const struct progress *p)
 {
-    return r->transfer.seq == 0 && p->match == r->log.last;
+    return r->transfer.timeout_now_seq == 0 && p->match == r->log.last;
 }
 
 /* Moves the handover to its next phase if the current one is complete. */
@@ -287,12 +295,12 @@ static void advance_phase(struct raft *r, const struct progress *p)
         break;
     case TRANSFER_CATCH_UP:
         if (p->state == PROGRESS_REPLICATE && (p->next > r->log.last || target_keeps_up(r, p)) &&
-            !begin_stop(r)) {
+            !begin_program_stop_wait(r)) {
             enter_phase(r, TRANSFER_HOLD); /* about one round trip is left */
         }
         break;
     case TRANSFER_STOP:
-        update_stop_wait(r);
+        update_program_stop_wait(r);
         break;
     case TRANSFER_HOLD:
     case TRANSFER_SENT:
@@ -317,11 +325,11 @@ void transfer_advance(struct raft *r)
  * voter must have all entries, so that writes do not wait for it to catch up. */
 static const struct progress *next_target(const struct raft *r)
 {
-    const struct transfer *t = &r->transfer;
+    const struct transfer_state *t = &r->transfer;
     struct raft_reason why;
     raft_id id = 0;
 
-    if (t->is_named || target_choose(r, t, &id, &why)) {
+    if (t->is_target_named || target_choose(r, t, &id, &why)) {
         return NULL;
     }
     const struct progress *p = peers_find(r, id);
@@ -333,21 +341,21 @@ static const struct progress *next_target(const struct raft *r)
  * not come back. */
 static void switch_target(struct raft *r, const struct progress *p)
 {
-    struct transfer *t = &r->transfer;
+    struct transfer_state *t = &r->transfer;
 
     rd_assert(t->tried_count < RAFT_VOTERS_MAX);
-    t->tried[t->tried_count++] = t->target;
+    t->tried_targets[t->tried_count++] = t->target;
     t->target = p->id;
-    t->seq = 0;
+    t->timeout_now_seq = 0;
     if (t->phase < TRANSFER_HOLD) {
-        wait_until(r, t->waits_until);
+        set_wait_end(r, t->waits_until);
     }
     transfer_advance(r);
 }
 
 /* Switches to a quicker voter if the target is slow to store its entries. A disk that has just
  * begun to hang shows only at this point. */
-static void leave_slow_target(struct raft *r, const struct progress *p)
+static void replace_slow_target(struct raft *r, const struct progress *p)
 {
     const struct progress *next = p->match < r->log.last ? next_target(r) : NULL;
 
@@ -360,13 +368,13 @@ static void leave_slow_target(struct raft *r, const struct progress *p)
 
 /* Handles a failed target: tries the next voter, or ends the handover with `code` if there is
  * none. */
-static void fail_target(struct raft *r, int code, const struct raft_reason *why)
+static void handle_target_failure(struct raft *r, int code, const struct raft_reason *why)
 {
     bool sent = r->transfer.phase == TRANSFER_SENT;
     const struct progress *next = next_target(r);
 
-    if (r->transfer.seq) {
-        r->transfer_failed = r->transfer.target;
+    if (r->transfer.timeout_now_seq) {
+        r->failed_transfer_target = r->transfer.target;
         r->transfer_failed_at = r->now;
     }
     if (next) {
@@ -392,7 +400,7 @@ static void fail_target(struct raft *r, int code, const struct raft_reason *why)
 
 mono_ms transfer_deadline(const struct raft *r)
 {
-    if (transfer_is_waiting(r->transfer.phase)) {
+    if (transfer_waits_for_apps(r->transfer.phase)) {
         return r->transfer.waits_until;
     }
     return r->transfer.phase ? r->transfer.deadline : UINT64_MAX;
@@ -406,42 +414,43 @@ void transfer_tick(struct raft *r)
         return;
     }
     const struct progress *p = peers_find(r, r->transfer.target);
-    if (r->transfer.seq == 0 && target_check_silence(r, p, &why) == -RD_EUNREACHABLE) {
-        fail_target(r, -RD_EUNREACHABLE, &why);
+    if (r->transfer.timeout_now_seq == 0 &&
+        target_check_reachable(r, p, &why) == -RD_EUNREACHABLE) {
+        handle_target_failure(r, -RD_EUNREACHABLE, &why);
     } else if (r->now < r->transfer.deadline) {
-        leave_slow_target(r, p);
+        replace_slow_target(r, p);
     } else if (target_is_ready(r, p)) { /* its answer came in this turn */
         send_timeout_now(r);
-    } else if (r->transfer.seq) {
+    } else if (r->transfer.timeout_now_seq) {
         why = (struct raft_reason){.text = "@ did not take over within # ms",
-                                   .numbers = {p->id, takeover_time(r, p)}};
-        fail_target(r, -RD_ETRANSFER_FAILED, &why);
+                                   .text_arguments = {p->id, takeover_time(r, p)}};
+        handle_target_failure(r, -RD_ETRANSFER_FAILED, &why);
     } else {
         why = (struct raft_reason){
             .text = r->disk_stalled ? "@ has # of # entries, and time was short"
                                     : "@ has # of # entries, and did not catch up in time",
-            .numbers = {p->id, p->match, r->log.last}};
-        fail_target(r, -RD_ENOT_CAUGHT_UP, &why);
+            .text_arguments = {p->id, p->match, r->log.last}};
+        handle_target_failure(r, -RD_ENOT_CAUGHT_UP, &why);
     }
 }
 
 void transfer_on_reply(struct raft *r, const struct raft_msg *m)
 {
-    struct raft_reason why = {.text = "@ declined", .numbers = {m->from}};
+    struct raft_reason why = {.text = "@ declined", .text_arguments = {m->from}};
 
-    if (r->state != RAFT_LEADER || !r->transfer.phase || !r->transfer.seq ||
-        m->from != r->transfer.target || m->seq != r->transfer.seq || !m->reject) {
+    if (r->state != RAFT_LEADER || !r->transfer.phase || !r->transfer.timeout_now_seq ||
+        m->from != r->transfer.target || m->seq != r->transfer.timeout_now_seq || !m->reject) {
         return;
     }
     if (m->hint < RAFT_DECLINE_COUNT && decline_texts[m->hint]) {
         why.text = decline_texts[m->hint];
     }
-    fail_target(r, -RD_ETRANSFER_FAILED, &why);
+    handle_target_failure(r, -RD_ETRANSFER_FAILED, &why);
 }
 
 /* ---- The target ---- */
 
-static enum raft_decline decline_reason(const struct raft *r, const struct raft_msg *m)
+static enum raft_transfer_decline decline_reason(const struct raft *r, const struct raft_msg *m)
 {
     if (!raft_is_voter(r) || r->removed) {
         return RAFT_DECLINE_NO_VOTER;
@@ -449,7 +458,7 @@ static enum raft_decline decline_reason(const struct raft *r, const struct raft_
     if (r->disk_stalled) {
         return RAFT_DECLINE_DISK;
     }
-    if (r->retiring) {
+    if (r->is_shutting_down) {
         return RAFT_DECLINE_RETIRING;
     }
     bool complete = r->log.last >= m->index && rlog_last_term(&r->log) == m->log_term;
@@ -462,8 +471,8 @@ void transfer_on_timeout_now(struct raft *r, const struct raft_msg *m)
         return; /* not from the leader of this term */
     }
     claims_receive(r, m); /* even if this node declines */
-    enum raft_decline decline = decline_reason(r, m);
-    struct raft_msg *reply = effects_message(r, RAFT_MSG_TIMEOUT_NOW_REPLY, m->from);
+    enum raft_transfer_decline decline = decline_reason(r, m);
+    struct raft_msg *reply = effects_begin_message(r, RAFT_MSG_TIMEOUT_NOW_REPLY, m->from);
     reply->seq = m->seq;
     reply->stamp = m->stamp;
     reply->session = m->session;

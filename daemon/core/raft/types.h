@@ -41,31 +41,32 @@ enum raft_entry_type {
 struct raft_entry {
     raft_index index;
     raft_term term;
-    uint64_t chain; /* hash of this entry and all before it: equal chains, equal logs up to here */
+    uint64_t
+        chain_hash; /* hash of this entry and all before it: equal chains, equal logs up to here */
     enum raft_entry_type type;
     struct blob *data; /* one reference owned by this struct; NULL when empty */
 };
 
 /* A committed position in the log, with the membership there. A log begins after a point, a state
  * includes everything up to a point, and a snapshot is taken at a point. */
-struct raft_point {
+struct raft_log_point {
     raft_index index;            /* 0: before the first entry */
     raft_term term;              /* of the entry at `index` */
-    uint64_t chain;              /* chain value of that entry */
+    uint64_t chain_hash;         /* chain value of that entry */
     raft_index membership_index; /* of the newest membership entry up to `index`; 0: none */
     struct blob *membership;     /* its payload; one reference owned; NULL: none */
 };
 
 /* Releases the point's reference to its membership, and clears the point. */
-static inline void raft_point_done(struct raft_point *p)
+static inline void raft_point_done(struct raft_log_point *p)
 {
     blob_unref(p->membership);
-    *p = (struct raft_point){0};
+    *p = (struct raft_log_point){0};
 }
 
 /* Returns the chain hash of `entry`, given the chain hash of the entry before it (0 before the
  * first). The result is stored on disk, so the formula must never change. */
-uint64_t raft_chain_after(uint64_t chain_before, const struct raft_entry *entry);
+uint64_t raft_next_chain_hash(uint64_t chain_before, const struct raft_entry *entry);
 
 /* ---- Membership (thesis section 4) ---- */
 
@@ -74,18 +75,18 @@ enum raft_role { RAFT_LEARNER = 1, RAFT_VOTER = 2 };
 struct raft_member {
     raft_id id;
     enum raft_role role;
-    bool auto_promote; /* learner: becomes a voter when it has caught up */
-    struct uuid store; /* the data directory this id is bound to */
+    bool auto_promote;    /* learner: becomes a voter when it has caught up */
+    struct uuid store_id; /* the data directory this id is bound to */
     /* index of the entry that added the member; it differs after the member is removed and added
      * again */
-    raft_index session;
+    raft_index added_at_index;
     char address[RAFT_ADDRESS_SIZE]; /* host:port that the others dial */
 };
 
 struct raft_tombstone { /* a removed member: its store never takes part again */
     raft_id id;
-    struct uuid store;
-    raft_index index; /* of the entry that removed it */
+    struct uuid store_id;
+    raft_index removal_index; /* of the entry that removed it */
 };
 
 struct raft_membership {
@@ -97,7 +98,7 @@ struct raft_membership {
 };
 
 /* Whether a member can acknowledge a write now, from best to worst. ability.c has the rule. */
-enum raft_ability {
+enum raft_write_ability {
     RAFT_HEALTHY,
     RAFT_LOW, /* can write, but only until the reserve of its disk is used up */
     RAFT_BEHIND,
@@ -107,17 +108,17 @@ enum raft_ability {
     RAFT_ABILITY_COUNT,
 };
 
-static inline bool raft_can_write(enum raft_ability ability)
+static inline bool raft_can_write(enum raft_write_ability ability)
 {
     return ability <= RAFT_LOW;
 }
 
-struct raft_tally { /* counts of voters by their ability */
+struct raft_voter_counts { /* counts of voters by their ability */
     uint32_t reachable;
     uint32_t writable; /* those for which raft_can_write() holds */
     uint32_t healthy;  /* fully healthy; only these count as a reserve for a failure */
 };
-void raft_tally_add(struct raft_tally *t, enum raft_ability ability);
+void raft_count_voter(struct raft_voter_counts *t, enum raft_write_ability ability);
 
 /* The kinds of membership change. Each changes the voters by at most one server (thesis 4.1). */
 enum raft_change_kind {
@@ -140,10 +141,10 @@ struct raft_change {
     bool force;
     /* A change of the voters waits until a majority of the new ones has stored this entry.
      * 0: it does not wait. RAFT_TRIAL_WANTED: there is no such entry yet */
-    raft_index trial;
-    raft_id successor;               /* DEMOTE: this learner gets `auto_promote`; 0: none */
+    raft_index trial_entry_index;
+    raft_id learner_to_promote;      /* DEMOTE: this learner gets `auto_promote`; 0: none */
     bool auto_promote;               /* ADD: becomes a voter when it has caught up */
-    struct uuid store;               /* ADD, TAKE_UP */
+    struct uuid store_id;            /* ADD, TAKE_UP */
     char address[RAFT_ADDRESS_SIZE]; /* ADD, ADDRESS */
 };
 
@@ -152,14 +153,14 @@ struct raft_change {
 enum { RAFT_REASON_NUMBERS = 3 };
 struct raft_reason {
     const char *text; /* NULL: none */
-    uint64_t numbers[RAFT_REASON_NUMBERS];
+    uint64_t text_arguments[RAFT_REASON_NUMBERS];
 };
 
 /* Fills in `why` with the text and its three numbers, and returns `code`. */
 static inline int raft_refuse(struct raft_reason *why, int code, const char *text, uint64_t a,
                               uint64_t b, uint64_t c)
 {
-    *why = (struct raft_reason){.text = text, .numbers = {a, b, c}};
+    *why = (struct raft_reason){.text = text, .text_arguments = {a, b, c}};
     return code;
 }
 
@@ -183,7 +184,7 @@ enum raft_msg_type {
 };
 
 /* Why a node declines a TimeoutNow. Sent as `hint`. */
-enum raft_decline {
+enum raft_transfer_decline {
     RAFT_DECLINE_NONE = 0,
     RAFT_DECLINE_NO_VOTER = 1,
     RAFT_DECLINE_SHORT_LOG = 2,
@@ -206,7 +207,8 @@ enum raft_decline {
  *   READ_INDEX  follower's                                  seq identifies the request
  *   ..._REPLY   leader's      the read index                reject: not the leader, ask again
  *   TIMEOUT_NOW leader's      last log index last log term  hold_ms
- *   ..._REPLY   target's      its last index its last term  reject, hint (enum raft_decline)
+ *   ..._REPLY   target's      its last index its last term  reject, hint (enum
+ * raft_transfer_decline)
  *   CLAIMS_LEFT of the leadership that was given up         seq of its TIMEOUT_NOW, hold_ms
  *   SNAPSHOT    leader's      of the snapshot, its term     offset, data, done: the last piece
  *   ..._REPLY   receiver's    of the snapshot               offset: bytes it has
@@ -240,9 +242,10 @@ struct raft_msg {
     bool transfer;
     /* reason for the handover that caused a TIMEOUT_NOW or VOTE; the core ignores it */
     uint32_t handover_reason;
-    uint32_t reason_subject; /* what that reason refers to: a hash of an application's name, or 0 */
-    uint32_t moves;   /* TIMEOUT_NOW: consecutive moves, for the back-off; the core ignores it */
-    uint32_t hold_ms; /* earlier claims may be valid for this long on the receiver's clock */
+    uint32_t
+        reason_app_hash; /* what that reason refers to: a hash of an application's name, or 0 */
+    uint32_t moves;      /* TIMEOUT_NOW: consecutive moves, for the back-off; the core ignores it */
+    uint32_t hold_ms;    /* earlier claims may be valid for this long on the receiver's clock */
     struct raft_entry *entries; /* owned, with one reference per payload; NULL when none */
     uint32_t entries_count;
     struct blob *data; /* SNAPSHOT: the piece; one reference owned */

@@ -7,9 +7,9 @@
 
 /* Returns true if this node is handing over, or waits for the claims of the previous leader to end.
  * The node's `reason` then says so. */
-static bool leadership_moves(const struct scan_context *l)
+static bool is_leadership_moving(const struct scan_context *l)
 {
-    const struct node_public *p = &l->public;
+    const struct node_status *p = &l->node_status;
 
     return p->state == NODE_HANDING_OVER ||
            (p->state == NODE_LEADER && p->leader == l->self && !p->is_leader);
@@ -22,8 +22,9 @@ static const char *lag_text(const struct scan_context *l, const struct node_memb
 {
     static const char *const texts[RAFT_ABILITY_COUNT] = {
         [RAFT_BEHIND] = "is far behind", [RAFT_NEEDS_SNAPSHOT] = "needs a snapshot"};
-    const bool is_outdated = l->members->by != l->self &&
-                             l->members->age_ms >= l->in->now - l->scan->planned.membership_seen_at;
+    const bool is_outdated =
+        l->members->reported_by != l->self &&
+        l->members->age_ms >= l->in->now - l->scan->planned_work.membership_seen_at;
 
     return m->role == RAFT_VOTER && !is_outdated ? texts[m->ability] : NULL;
 }
@@ -38,7 +39,7 @@ static const char *tls_fault_text(const struct node *node, const struct node_mem
         [PEER_TLS_CA_EXPIRED] = "its CA has expired",
         [PEER_TLS_WRONG_CLOCK] = "its clock refuses the certificate of another member"};
 
-    return m->answers ? texts[node_member_tls(node, m->id).fault] : NULL;
+    return m->is_reachable ? texts[node_member_tls(node, m->id).fault] : NULL;
 }
 
 /* Returns the number of otherwise healthy voters with a TLS fault. Each such voter is lost as soon
@@ -53,7 +54,8 @@ static uint32_t voters_with_tls_fault(const struct node *node, const struct node
     return count;
 }
 
-static uint32_t lacks_of(const struct node_health *now, const struct mesh *mesh, raft_id id)
+static uint32_t missing_links_mask(const struct node_health *now, const struct mesh *mesh,
+                                   raft_id id)
 {
     uint32_t lacks = 0;
 
@@ -72,79 +74,87 @@ static bool has_bad_files(const struct node *node, raft_id id, enum peer_disk di
 }
 
 /* Returns true if the member does not answer only because it, or this node, has just arrived. */
-static bool is_expected(const struct scan_context *l, const struct node_member_health *m)
+static bool is_still_connecting(const struct scan_context *l, const struct node_member_health *m)
 {
-    return !m->answers && node_expects_member(l->node, m->id, l->members->by != 0,
-                                              l->in->now - l->scan->planned.membership_seen_at);
+    return !m->is_reachable &&
+           node_awaits_first_contact(l->node, m->id, l->members->reported_by != 0,
+                                     l->in->now - l->scan->planned_work.membership_seen_at);
 }
 
-static struct health_member member_facts(const struct scan_context *l,
-                                         const struct node_member_health *m,
-                                         const struct mesh *mesh)
+static struct health_member build_member_health(const struct scan_context *l,
+                                                const struct node_member_health *m,
+                                                const struct mesh *mesh)
 {
     return (struct health_member){.id = m->id,
                                   .name = node_member_name(l->node, m->id),
-                                  .has_namesake = node_name_is_ambiguous(l->node, m->id),
-                                  .answers = m->answers || is_expected(l, m),
+                                  .has_duplicate_name = node_name_is_ambiguous(l->node, m->id),
+                                  .is_responsive = m->is_reachable || is_still_connecting(l, m),
                                   .silent_ms = m->silent_ms,
                                   .refusal = node_member_refusal(l->node, m->id),
-                                  .is_maintained = m->id == l->list->context.maintained,
-                                  .disk = peer_disk_text(m->disk),
+                                  .is_in_maintenance =
+                                      m->id == l->problems->context.member_in_maintenance,
+                                  .disk_state = peer_disk_text(m->disk),
                                   .has_bad_files = has_bad_files(l->node, m->id, m->disk),
-                                  .lag = lag_text(l, m),
+                                  .lag_text = lag_text(l, m),
                                   .tls_fault = tls_fault_text(l->node, m),
-                                  .missing_links = lacks_of(l->members, mesh, m->id)};
+                                  .missing_links = missing_links_mask(l->members, mesh, m->id)};
 }
 
-void members_facts(const struct scan_context *l, struct health_member *members,
-                   struct health_facts *out)
+void members_fill_health_facts(const struct scan_context *l, struct health_member *members,
+                               struct health_facts *out)
 {
     const struct node_health *now = l->members;
-    const struct node_public *p = &l->public;
-    const bool lacks_report = p->leader && now->by == 0; /* the leader's report is missing */
+    const struct node_status *p = &l->node_status;
+    const bool lacks_report =
+        p->leader && now->reported_by == 0; /* the leader's report is missing */
     /* A long time without a leader ends only when something is known of the services again. */
-    const bool is_leaderless =
-        l->list->is_partial && outage_leaderless_ms(l) >= problem_table[PROBLEM_NO_QUORUM].delay_ms;
+    const bool is_leaderless = l->problems->lacks_leader_report &&
+                               outage_leaderless_ms(l) >= problem_table[PROBLEM_NO_QUORUM].delay_ms;
     struct node_links links;
 
     node_links_get(l->node, now, &links);
-    links.tolerates -= min_u32(links.tolerates, voters_with_tls_fault(l->node, now));
+    links.failures_tolerated -=
+        min_u32(links.failures_tolerated, voters_with_tls_fault(l->node, now));
     l->out->tolerance_lost_to_links =
-        now->tally.healthy > now->need ? now->tally.healthy - now->need - links.tolerates : 0;
-    l->out->is_unsettled = links.is_unsettled;
-    *out = (struct health_facts){.self = l->self,
-                                 .name = node_member_name(l->node, l->self),
-                                 .has_namesake = node_name_is_ambiguous(l->node, l->self),
-                                 .state = node_state_text(p->state),
-                                 .leader_known = p->leader && !is_leaderless,
-                                 .is_behind = p->is_behind,
-                                 .is_cut_off = p->is_cut_off,
-                                 .awaits_election = quorum_loss_awaits_election(l),
-                                 .is_leadership_moving = leadership_moves(l) && !is_leaderless,
-                                 .voters = now->voters,
-                                 .need = now->need,
-                                 .reachable = lacks_report ? HEALTH_UNKNOWN : now->tally.reachable,
-                                 .unable = now->tally.reachable - now->tally.writable,
-                                 .low = now->tally.writable - now->tally.healthy,
-                                 .tolerance_lost_to_links = l->out->tolerance_lost_to_links,
-                                 .proving_ms = l->in->proving_ms,
-                                 .disk = peer_disk_text(l->in->disk),
-                                 .has_bad_files = has_bad_files(l->node, l->self, l->in->disk),
-                                 .free_bytes = l->in->free_bytes,
-                                 .reserve_bytes = l->in->reserve_bytes,
-                                 .members = members,
-                                 .members_count = lacks_report ? 0 : now->count};
+        now->voter_counts.healthy > now->quorum_size
+            ? now->voter_counts.healthy - now->quorum_size - links.failures_tolerated
+            : 0;
+    l->out->has_recent_link_loss = links.may_tolerate_fewer;
+    *out = (struct health_facts){
+        .self = l->self,
+        .name = node_member_name(l->node, l->self),
+        .has_duplicate_name = node_name_is_ambiguous(l->node, l->self),
+        .state = node_state_text(p->state),
+        .leader_known = p->leader && !is_leaderless,
+        .is_behind = p->is_behind,
+        .is_cut_off = p->is_cut_off,
+        .awaits_election = quorum_loss_awaits_election(l),
+        .is_leadership_moving = is_leadership_moving(l) && !is_leaderless,
+        .voters = now->voters,
+        .quorum_size = now->quorum_size,
+        .reachable_voters = lacks_report ? HEALTH_UNKNOWN : now->voter_counts.reachable,
+        .unwritable_voters = now->voter_counts.reachable - now->voter_counts.writable,
+        .low_disk_voters = now->voter_counts.writable - now->voter_counts.healthy,
+        .tolerance_lost_to_links = l->out->tolerance_lost_to_links,
+        .probation_left_ms = l->in->probation_left_ms,
+        .disk_state = peer_disk_text(l->in->disk),
+        .has_bad_files = has_bad_files(l->node, l->self, l->in->disk),
+        .free_bytes = l->in->free_bytes,
+        .reserve_bytes = l->in->reserve_bytes,
+        .members = members,
+        .members_count = lacks_report ? 0 : now->count};
     for (uint32_t i = 0; i < out->members_count; i++) {
         const struct node_member_health *m = &now->members[i];
 
-        members[i] = member_facts(l, m, &links.mesh);
+        members[i] = build_member_health(l, m, &links.mesh);
         /* Such a voter does not degrade the cluster, but does not add to its tolerance yet. */
-        if (m->role == RAFT_VOTER && is_expected(l, m) && !l->list->is_partial) {
-            out->reachable++;
-            out->unable++;
+        if (m->role == RAFT_VOTER && is_still_connecting(l, m) &&
+            !l->problems->lacks_leader_report) {
+            out->reachable_voters++;
+            out->unwritable_voters++;
         }
     }
-    if (out->members_count && now->by) {
+    if (out->members_count && now->reported_by) {
         quorum_advise_on_silence(l, members);
     }
 }
@@ -152,14 +162,14 @@ void members_facts(const struct scan_context *l, struct health_member *members,
 /* Adds a problem if settings that must be the same differ between members. The problem does not
  * degrade the cluster, because a script that changes a setting on one member after the other waits
  * for `health` in between. */
-static void find_differences(const struct scan_context *l)
+static void find_differing_settings(const struct scan_context *l)
 {
     struct health_settings members[RAFT_MEMBERS_MAX];
     struct buf text = BUF_INIT, all = BUF_INIT;
 
     for (uint32_t i = 0; i < l->members->count; i++) {
         const raft_id id = l->members->members[i].id;
-        const struct node_settings reported = node_member_settings(l->node, id);
+        const struct node_shared_settings reported = node_member_settings(l->node, id);
 
         members[i] =
             (struct health_settings){id,
@@ -167,20 +177,21 @@ static void find_differences(const struct scan_context *l)
                                      {[HEALTH_ELECTION_TIMEOUT] = reported.election_timeout_ms,
                                       [HEALTH_HEARTBEAT] = reported.heartbeat_ms,
                                       [HEALTH_STATE_MAX] = reported.state_max_bytes,
-                                      [HEALTH_USERS] = reported.users,
-                                      [HEALTH_APPLICATIONS] = reported.applications,
-                                      [HEALTH_LOCKS] = reported.locks,
-                                      [HEALTH_REPLACE_AFTER] = reported.replace_after_ms},
+                                      [HEALTH_USERS] = reported.users_hash,
+                                      [HEALTH_APPLICATIONS] = reported.applications_hash,
+                                      [HEALTH_LOCKS] = reported.locks_hash,
+                                      [HEALTH_REPLACE_AFTER] = reported.replace_voter_after_ms},
                                      node_name_is_ambiguous(l->node, id)};
     }
     for (enum health_setting i = 0; i < HEALTH_SETTINGS; i++) {
         text.size = 0;
-        health_put_difference(members, l->members->count, i, &text);
-        (void)snprintf(l->out->differences[i], sizeof l->out->differences[i], "%s", buf_str(&text));
+        health_put_setting_mismatch(members, l->members->count, i, &text);
+        (void)snprintf(l->out->setting_differences[i], sizeof l->out->setting_differences[i], "%s",
+                       buf_str(&text));
         buf_printf(&all, "%s%s", all.size && text.size ? "; " : "", buf_str(&text));
     }
-    if (all.size && !l->list->is_partial) {
-        problem_add(l->list, &(struct problem_draft){.code = PROBLEM_SETTINGS_DIFFER}, "%s",
+    if (all.size && !l->problems->lacks_leader_report) {
+        problem_add(l->problems, &(struct problem_draft){.code = PROBLEM_SETTINGS_DIFFER}, "%s",
                     buf_str(&all));
     }
     buf_done(&text);
@@ -194,21 +205,22 @@ static bool has_fresh_certificate(const struct scan_context *l, raft_id id)
     const struct peer_tls tls = node_member_tls(l->node, id);
     const struct certificate_dates dates = {(int64_t)tls.valid_from, (int64_t)tls.valid_until};
 
-    return tls.valid_until && !certificate_is_due(dates, (int64_t)(l->in->wall_ms / 1000));
+    return tls.valid_until && !certificate_needs_renewal(dates, (int64_t)(l->in->wall_ms / 1000));
 }
 
 /* Returns true if a member's finding belongs in the list of problems. Without a leader's report,
  * the findings of other members may be outdated. So is the missing lease of a member that no longer
  * leads, which itself lists no_leader. */
-static bool is_listed(const struct scan_context *l, const struct peer_finding *f)
+static bool should_list_finding(const struct scan_context *l, const struct peer_finding *f)
 {
     if (f->code == PROBLEM_NO_CLAIM) {
-        return f->member == l->public.leader;
+        return f->member == l->node_status.leader;
     }
     if (f->code == PROBLEM_CERTIFICATE_EXPIRES && has_fresh_certificate(l, f->member)) {
         return false;
     }
-    return f->code != PROBLEM_LOST_MEMBERS_RUN && (!l->list->is_partial || f->by == l->self);
+    return f->code != PROBLEM_LOST_MEMBERS_RUN &&
+           (!l->problems->lacks_leader_report || f->found_by == l->self);
 }
 
 void members_find_problems(const struct scan_context *l)
@@ -221,17 +233,18 @@ void members_find_problems(const struct scan_context *l)
         draft.is_minor = f->code == PROBLEM_LIMIT_REACHED ||
                          f->code == PROBLEM_APPLICATION_NAME_SHARED ||
                          f->code == PROBLEM_JOB_WAITS; /* any local user can connect */
-        if (is_listed(l, f)) {
-            problem_add(l->list, &draft, "%s: %s", node_label(l->node, f->member).text, f->detail);
+        if (should_list_finding(l, f)) {
+            problem_add(l->problems, &draft, "%s: %s", node_label(l->node, f->member).text,
+                        f->detail);
         }
     }
-    for (uint32_t i = 0; i < l->members->count && !l->list->is_partial; i++) {
+    for (uint32_t i = 0; i < l->members->count && !l->problems->lacks_leader_report; i++) {
         const raft_id id = l->members->members[i].id;
         const struct problem_draft draft = scan_draft_for_member(l, PROBLEM_MEMBER_DRAINED, id);
 
         if (node_member_host(l->node, id).is_drained) {
-            problem_add(l->list, &draft, "%s is drained", node_label(l->node, id).text);
+            problem_add(l->problems, &draft, "%s is drained", node_label(l->node, id).text);
         }
     }
-    find_differences(l);
+    find_differing_settings(l);
 }

@@ -15,7 +15,7 @@ enum {
 
 /* Returns the key for the start time of a condition that is not a problem. Members of different
  * releases compare these keys. */
-static uint64_t key_of(const char *condition, raft_id member)
+static uint64_t condition_key(const char *condition, raft_id member)
 {
     return hash64(member, condition, strlen(condition));
 }
@@ -23,32 +23,32 @@ static uint64_t key_of(const char *condition, raft_id member)
 /* Returns the member that is in maintenance, or 0. A follower learns that the permit was returned
  * before it learns that the member is undrained, so a maintenance lasts until the leader's report
  * is newer than its end. */
-static raft_id find_maintained(const struct scan_context *l)
+static raft_id track_member_in_maintenance(const struct scan_context *l)
 {
-    struct scan_planned *planned = &l->scan->planned;
-    const raft_id permitted = node_in_maintenance(l->node, &(struct permit){0});
+    struct scan_planned_work *planned = &l->scan->planned_work;
+    const raft_id permitted = node_maintenance_member(l->node, &(struct permit){0});
 
     if (permitted) {
-        planned->maintained = permitted;
-        planned->permit_ended_at = 0;
-    } else if (!planned->permit_ended_at) {
-        planned->permit_ended_at = l->in->now;
+        planned->member_in_maintenance = permitted;
+        planned->maintenance_ended_at = 0;
+    } else if (!planned->maintenance_ended_at) {
+        planned->maintenance_ended_at = l->in->now;
     }
-    if (!permitted && l->members->age_ms <= l->in->now - planned->permit_ended_at) {
-        planned->maintained = 0;
+    if (!permitted && l->members->age_ms <= l->in->now - planned->maintenance_ended_at) {
+        planned->member_in_maintenance = 0;
     }
-    return planned->maintained;
+    return planned->member_in_maintenance;
 }
 
 static void record_maintenance(const struct scan_context *l, struct problem_context *out)
 {
-    const raft_id member = find_maintained(l);
+    const raft_id member = track_member_in_maintenance(l);
 
     /* Without a leader, the absence of that member may be the reason why there is none. */
-    if (member && !l->list->is_partial) {
-        out->maintenance_ms =
-            start_times_record(l->list->start_times, key_of("maintenance", member), 0, false);
-        out->maintained = out->maintenance_ms < MAINTENANCE_MS ? member : 0;
+    if (member && !l->problems->lacks_leader_report) {
+        out->maintenance_age_ms = start_times_record(
+            l->problems->start_times, condition_key("maintenance", member), 0, false);
+        out->member_in_maintenance = out->maintenance_age_ms < MAINTENANCE_MS ? member : 0;
     }
 }
 
@@ -56,29 +56,29 @@ static void record_maintenance(const struct scan_context *l, struct problem_cont
  * and members that join or restart learn that from the leader. */
 static bool is_new_cluster(const struct scan_context *l)
 {
-    struct scan_planned *planned = &l->scan->planned;
-    const uint64_t key = key_of("formation", 0);
+    struct scan_planned_work *planned = &l->scan->planned_work;
+    const uint64_t key = condition_key("formation", 0);
     const bool has_just_formed = !planned->has_seen_formation && node_witnessed_formation(l->node);
     uint64_t age_ms;
 
     planned->has_seen_formation |= has_just_formed;
-    if ((!start_times_find(l->list->start_times, key, &age_ms) && !has_just_formed) ||
+    if ((!start_times_find(l->problems->start_times, key, &age_ms) && !has_just_formed) ||
         age_ms >= SETUP_MS) {
         return false;
     }
-    (void)start_times_record(l->list->start_times, key, 0, false);
+    (void)start_times_record(l->problems->start_times, key, 0, false);
     return true;
 }
 
 void planned_begin_scan(const struct scan_context *l)
 {
-    struct scan_planned *planned = &l->scan->planned;
+    struct scan_planned_work *planned = &l->scan->planned_work;
     const raft_index membership = raft_membership(node_raft(l->node))->index;
 
-    if (planned->membership != membership) {
-        planned->membership = membership;
+    if (planned->membership_index != membership) {
+        planned->membership_index = membership;
         planned->membership_seen_at = l->in->now;
     }
-    record_maintenance(l, &l->list->context);
-    l->list->context.is_new_cluster = is_new_cluster(l);
+    record_maintenance(l, &l->problems->context);
+    l->problems->context.is_new_cluster = is_new_cluster(l);
 }

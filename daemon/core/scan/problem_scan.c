@@ -8,57 +8,60 @@ static void (*const families[])(const struct scan_context *l) = {
     applications_find_problems, locks_find_problems, members_find_problems, quorum_find_problems,
     jobs_find_problems};
 
-struct sentences { /* texts that the health facts borrow */
-    struct buf reason, quota, advice, services;
+struct health_text_buffers { /* texts that the health facts borrow */
+    struct buf reason, quota_full_text, advice, service_names;
 };
 
 /* Fills in the texts of the health facts. It splits the node's reason into the problems that it
  * names, and adds the texts on the quota, the advice and the affected services. */
-static void add_sentences(const struct scan_context *l, struct sentences *s,
-                          struct health_facts *facts)
+static void set_health_texts(const struct scan_context *l, struct health_text_buffers *s,
+                             struct health_facts *facts)
 {
-    const char *rest = l->public.reason + l->public.two_clusters_at;
-    const char *advice = l->list->is_partial ? node_quorum_advice(l->node, NULL) : NULL;
+    const char *rest = l->node_status.reason + l->node_status.two_clusters_text_offset;
+    const char *advice =
+        l->problems->lacks_leader_report ? node_quorum_advice(l->node, NULL) : NULL;
 
-    buf_put(&s->reason, l->public.reason, l->public.two_clusters_at);
-    (void)node_quota_is_full(l->node, &s->quota);
+    buf_put(&s->reason, l->node_status.reason, l->node_status.two_clusters_text_offset);
+    (void)node_quota_is_full(l->node, &s->quota_full_text);
     if (advice) {
         buf_printf(&s->advice, "%c%s.", advice[0] & ~0x20, advice + 1);
     }
-    if (l->list->is_partial) {
-        applications_put_names(l, &s->services);
+    if (l->problems->lacks_leader_report) {
+        applications_put_names(l, &s->service_names);
     }
-    if (l->list->is_partial && !l->in->hides_locks) {
-        locks_put_names(l, &s->services);
+    if (l->problems->lacks_leader_report && !l->in->hides_lock_names) {
+        locks_put_names(l, &s->service_names);
     }
     facts->reason = buf_str(&s->reason);
-    facts->disk_reason = l->public.disk_reason_at ? facts->reason + l->public.disk_reason_at : NULL;
-    facts->two_clusters = rest + strspn(rest, "; ");
-    facts->quota = buf_str(&s->quota);
+    facts->disk_reason = l->node_status.disk_reason_offset
+                             ? facts->reason + l->node_status.disk_reason_offset
+                             : NULL;
+    facts->two_clusters_text = rest + strspn(rest, "; ");
+    facts->quota_full_text = buf_str(&s->quota_full_text);
     facts->quorum_advice = advice ? buf_str(&s->advice) : NULL;
-    facts->services = buf_str(&s->services);
+    facts->service_names = buf_str(&s->service_names);
 }
 
 static void find_all_problems(const struct scan_context *l, struct buf *line)
 {
     struct health_member members[RAFT_MEMBERS_MAX];
-    struct sentences sentences = {0};
+    struct health_text_buffers sentences = {0};
     struct health_facts facts;
 
-    members_facts(l, members, &facts);
-    add_sentences(l, &sentences, &facts);
-    health_find_problems(&facts, l->list);
+    members_fill_health_facts(l, members, &facts);
+    set_health_texts(l, &sentences, &facts);
+    health_find_problems(&facts, l->problems);
     for (size_t i = 0; i < sizeof families / sizeof *families; i++) {
         families[i](l);
     }
-    quorum_loss_find(l);
-    problem_list_advise_by_cause(l->list);
-    l->out->health = health_evaluate(&facts, l->list, line);
-    l->out->health.has_starting_service = services_any_starts(l);
+    quorum_loss_find_problem(l);
+    problem_list_blame_snapshot(l->problems);
+    l->out->health = health_evaluate(&facts, l->problems, line);
+    l->out->health.has_starting_service = services_any_starting(l);
     buf_done(&sentences.reason);
-    buf_done(&sentences.quota);
+    buf_done(&sentences.quota_full_text);
     buf_done(&sentences.advice);
-    buf_done(&sentences.services);
+    buf_done(&sentences.service_names);
 }
 
 /* Raises the finding no_claim if this leader has had no lease for a while. The followers need that
@@ -67,13 +70,14 @@ static void report_missing_lease(struct problem_scan *scan, struct node *node,
                                  const struct scan_context *l)
 {
     enum { NO_LEASE_TIMEOUT_MS = 3000 }; /* a new leader needs a commit first */
-    const bool lacks = l->public.state == NODE_LEADER && !l->public.leader;
+    const bool lacks = l->node_status.state == NODE_LEADER && !l->node_status.leader;
 
-    if (!lacks || !scan->unleased_since) {
-        scan->unleased_since = lacks ? l->in->now : 0;
+    if (!lacks || !scan->leads_without_lease_since) {
+        scan->leads_without_lease_since = lacks ? l->in->now : 0;
     }
-    const bool has_lasted = lacks && l->in->now >= scan->unleased_since + NO_LEASE_TIMEOUT_MS;
-    node_set_finding(node, PROBLEM_NO_CLAIM, has_lasted ? l->public.reason : NULL);
+    const bool has_lasted =
+        lacks && l->in->now >= scan->leads_without_lease_since + NO_LEASE_TIMEOUT_MS;
+    node_set_finding(node, PROBLEM_NO_CLAIM, has_lasted ? l->node_status.reason : NULL);
 }
 
 void problem_scan_run(struct problem_scan *scan, struct node *node, const struct scan_input *in,
@@ -86,24 +90,24 @@ void problem_scan_run(struct problem_scan *scan, struct node *node, const struct
                              .members = &out->members,
                              .locks = in->locks,
                              .services = node_edit_services(node),
-                             .list = &out->problems,
+                             .problems = &out->problems,
                              .out = out};
 
-    node_public_get(node, in->now, &l.public);
+    node_status_get(node, in->now, &l.node_status);
     node_health_get(node, in->now, &out->members);
     report_missing_lease(scan, node, &l);
     out->applications_down = 0;
-    l.list->overflow = &scan->overflow;
-    problem_list_clear(l.list);
-    l.list->start_times = node_problem_start_times(node);
-    l.list->hides_locks = in->hides_locks;
-    l.list->is_partial =
-        !out->members.by || !l.public.leader || l.public.is_behind || l.public.is_cut_off;
-    start_times_begin_scan(l.list->start_times, in->now);
+    l.problems->overflow = &scan->overflow;
+    problem_list_clear(l.problems);
+    l.problems->start_times = node_problem_start_times(node);
+    l.problems->hides_lock_names = in->hides_lock_names;
+    l.problems->lacks_leader_report = !out->members.reported_by || !l.node_status.leader ||
+                                      l.node_status.is_behind || l.node_status.is_cut_off;
+    start_times_begin_scan(l.problems->start_times, in->now);
     services_begin_scan(&l);
     planned_begin_scan(&l);
     quorum_loss_begin_scan(&l);
     find_all_problems(&l, line);
-    start_times_end_scan(l.list->start_times, !l.list->is_partial);
+    start_times_end_scan(l.problems->start_times, !l.problems->lacks_leader_report);
     services_end_scan(&l);
 }

@@ -15,32 +15,33 @@
 
 enum { DOWN_MS = 30000 }; /* after this time, a learner is suggested in the place of a voter */
 
-static void find_sites(const struct scan_context *l)
+static void find_critical_sites(const struct scan_context *l)
 {
-    const struct sites sites = node_sites(l->node, 0, 0);
+    const struct sites sites = node_voter_sites(l->node, 0, 0);
     struct buf text = BUF_INIT;
 
-    for (uint32_t i = 0; i < sites.count; i++) {
+    for (uint32_t i = 0; i < sites.voter_count; i++) {
         const struct problem_draft draft = {.code = PROBLEM_SITE_HOLDS_QUORUM,
-                                            .subject = problem_subject(sites.of_voters[i])};
+                                            .subject =
+                                                problem_subject_of_name(sites.site_by_voter[i])};
 
         if (sites_is_first_of_critical(&sites, i)) {
             text.size = 0;
-            sites_describe_critical(&sites, sites.of_voters[i], &text);
-            problem_add(l->list, &draft, "%s", buf_str(&text));
+            sites_describe_critical(&sites, sites.site_by_voter[i], &text);
+            problem_add(l->problems, &draft, "%s", buf_str(&text));
         }
     }
     buf_done(&text);
 }
 
-static void find_unsteady(const struct scan_context *l)
+static void find_unsteady_voters(const struct scan_context *l)
 {
     MEMBER_EACH (m, l) {
-        if (node_is_unsteady(l->node, m->id)) {
+        if (node_voter_is_flapping(l->node, m->id)) {
             const struct problem_draft draft =
                 scan_draft_for_member(l, PROBLEM_VOTER_UNSTEADY, m->id);
 
-            problem_add(l->list, &draft, "%s has dropped out %d times within %s",
+            problem_add(l->problems, &draft, "%s has dropped out %d times within %s",
                         node_label(l->node, m->id).text, PEER_DROPS_MAX,
                         human_duration_text(PEER_DROPS_MS).text);
         }
@@ -51,12 +52,12 @@ static void find_unsteady(const struct scan_context *l)
 
 /* Appends the member's name if a shell and raftctl would take it for this member, and else its
  * id. */
-static void put_argument(const struct scan_context *l, raft_id id, struct buf *out)
+static void put_member_argument(const struct scan_context *l, raft_id id, struct buf *out)
 {
     const char *name = node_member_name(l->node, id);
     const bool begins_with_letter = (name[0] | 0x20) >= 'a' && (name[0] | 0x20) <= 'z';
 
-    if (begins_with_letter && application_is_name(name, strlen(name)) &&
+    if (begins_with_letter && application_name_is_valid(name, strlen(name)) &&
         !name[strcspn(name, ":\\")] && !strstr(name, "NAME") &&
         node_member_named(l->node, name) == id) {
         buf_put_str(out, name);
@@ -65,27 +66,28 @@ static void put_argument(const struct scan_context *l, raft_id id, struct buf *o
     }
 }
 
-static void put_replacement(const struct scan_context *l, raft_id voter, raft_id learner,
-                            struct buf *out)
+static void put_replace_server_command(const struct scan_context *l, raft_id voter, raft_id learner,
+                                       struct buf *out)
 {
     buf_put_str(out, "run raftctl replace-server ");
-    put_argument(l, voter, out);
+    put_member_argument(l, voter, out);
     buf_put_u8(out, ' ');
-    put_argument(l, learner, out);
+    put_member_argument(l, learner, out);
     buf_put_u8(out, '.');
 }
 
 void quorum_advise_on_silence(const struct scan_context *l, struct health_member *members)
 {
-    const uint64_t after_ms = node_replace_after(l->node);
+    const uint64_t after_ms = node_replace_voter_after(l->node);
     struct buf advice = BUF_INIT;
     uint32_t taken = 0;
 
     MEMBER_EACH (m, l) {
-        if (m->answers || m->role != RAFT_VOTER || m->id == l->list->context.maintained) {
+        if (m->is_reachable || m->role != RAFT_VOTER ||
+            m->id == l->problems->context.member_in_maintenance) {
             continue;
         }
-        const struct node_spare spare = node_spare_for(l->node, l->members, m->id, &taken);
+        const struct node_spare spare = node_choose_spare(l->node, l->members, m->id, &taken);
 
         if (!spare.id) {
             continue;
@@ -94,7 +96,7 @@ void quorum_advise_on_silence(const struct scan_context *l, struct health_member
         buf_put_str(&advice, "Start raftd on NAME, or repair the network. ");
         if (after_ms && !spare.obstacle) {
             buf_put_str(&advice, "Otherwise the learner ");
-            put_argument(l, spare.id, &advice);
+            put_member_argument(l, spare.id, &advice);
             buf_printf(&advice, " takes its vote after %s", human_duration_text(after_ms).text);
             if (after_ms < NODE_REBOOT_MS) {
                 buf_printf(&advice, ", or after %s if no leader has seen it fail",
@@ -103,7 +105,7 @@ void quorum_advise_on_silence(const struct scan_context *l, struct health_member
             buf_put_u8(&advice, '.');
         } else {
             buf_put_str(&advice, "If that host is lost for good, ");
-            put_replacement(l, m->id, spare.id, &advice);
+            put_replace_server_command(l, m->id, spare.id, &advice);
         }
         (void)snprintf(members[m - l->members->members].silence_advice, PROBLEM_ADVICE_SIZE, "%s",
                        buf_str(&advice));
@@ -111,34 +113,35 @@ void quorum_advise_on_silence(const struct scan_context *l, struct health_member
     buf_done(&advice);
 }
 
-static void add_replacement(const struct scan_context *l, raft_id voter, struct node_spare spare)
+static void add_replaceable_voter(const struct scan_context *l, raft_id voter,
+                                  struct node_spare spare)
 {
     const raft_id learner = spare.id;
-    const bool is_blocked = spare.obstacle && node_replace_after(l->node);
+    const bool is_blocked = spare.obstacle && node_replace_voter_after(l->node);
     struct problem_draft draft = scan_draft_for_member(l, PROBLEM_LEARNER_CAN_VOTE, voter);
     struct buf advice = BUF_INIT;
 
     buf_put_str(&advice, is_blocked ? "Remove that obstacle. Or, to accept it, "
                                     : "If that voter will not return soon, ");
-    put_replacement(l, voter, learner, &advice);
+    put_replace_server_command(l, voter, learner, &advice);
     draft.advice = buf_str(&advice);
-    problem_add(l->list, &draft, "%s is down, and the learner %s could vote in its place%s%s",
+    problem_add(l->problems, &draft, "%s is down, and the learner %s could vote in its place%s%s",
                 node_label(l->node, voter).text, node_label(l->node, learner).text,
                 is_blocked ? ". raftd does not swap them by itself, because that learner " : "",
                 is_blocked ? spare.obstacle : "");
     buf_done(&advice);
 }
 
-static void find_learners(const struct scan_context *l)
+static void find_replaceable_voters(const struct scan_context *l)
 {
     uint32_t taken = 0;
 
     MEMBER_EACH (m, l) {
         if (node_voter_is_down(l->node, m, DOWN_MS)) {
-            const struct node_spare spare = node_spare_for(l->node, l->members, m->id, &taken);
+            const struct node_spare spare = node_choose_spare(l->node, l->members, m->id, &taken);
 
             if (spare.id) {
-                add_replacement(l, m->id, spare);
+                add_replaceable_voter(l, m->id, spare);
             }
         }
     }
@@ -148,7 +151,7 @@ static void find_learners(const struct scan_context *l)
  * swap stores nothing of its own. It leaves a learner with `auto_promote` that was added before the
  * current membership entry, beside a learner without. A new member that is catching up is no
  * problem. */
-static void find_promotions(const struct scan_context *l)
+static void find_pending_promotions(const struct scan_context *l)
 {
     const struct raft_membership *all = raft_membership(node_raft(l->node));
     const struct raft_member *end = all->members + all->members_count;
@@ -158,11 +161,12 @@ static void find_promotions(const struct scan_context *l)
         has_demoted |= m->role == RAFT_LEARNER && !m->auto_promote;
     }
     for (const struct raft_member *m = all->members; has_demoted && m < end; m++) {
-        if (m->auto_promote && m->session < all->index && !membership_is_invitation(&m->store)) {
+        if (m->auto_promote && m->added_at_index < all->index &&
+            !membership_is_invitation(&m->store_id)) {
             const struct problem_draft draft =
                 scan_draft_for_member(l, PROBLEM_PROMOTION_PENDING, m->id);
 
-            problem_add(l->list, &draft, "%s is to become a voter, but does not vote yet",
+            problem_add(l->problems, &draft, "%s is to become a voter, but does not vote yet",
                         node_label(l->node, m->id).text);
         }
     }
@@ -170,17 +174,17 @@ static void find_promotions(const struct scan_context *l)
 
 /* ---- After a recovery ---- */
 
-static void find_lost(const struct scan_context *l)
+static void find_running_lost_members(const struct scan_context *l)
 {
     raft_id ids[RAFT_MEMBERS_MAX];
-    const uint32_t count = node_lost_members(l->node, ids);
+    const uint32_t count = node_running_lost_members(l->node, ids);
     struct buf names = BUF_INIT;
 
     for (uint32_t i = 0; i < count; i++) {
         buf_printf(&names, "%s%s", i ? ", " : "", node_label(l->node, ids[i]).text);
     }
     if (count) {
-        problem_add(l->list, &(struct problem_draft){.code = PROBLEM_LOST_MEMBERS_RUN},
+        problem_add(l->problems, &(struct problem_draft){.code = PROBLEM_LOST_MEMBERS_RUN},
                     "members that raftctl recover has removed are back with their old data: %s",
                     buf_str(&names));
     }
@@ -189,11 +193,11 @@ static void find_lost(const struct scan_context *l)
 
 void quorum_find_problems(const struct scan_context *l)
 {
-    if (!l->list->is_partial) {
-        find_lost(l);
-        find_learners(l);
-        find_promotions(l);
-        find_unsteady(l);
-        find_sites(l);
+    if (!l->problems->lacks_leader_report) {
+        find_running_lost_members(l);
+        find_replaceable_voters(l);
+        find_pending_promotions(l);
+        find_unsteady_voters(l);
+        find_critical_sites(l);
     }
 }

@@ -12,55 +12,57 @@ enum { STANDBY_MEMORY_MS = 24 * 3600 * 1000 };
 
 /* Returns the key for the start time of the leadership in `term`. Term 0 stands for the time
  * without a leader, which core/health records. */
-static uint64_t key_of_term(raft_term term)
+static uint64_t term_start_key(raft_term term)
 {
-    return problem_key(PROBLEM_NO_LEADER, problem_subject(nullptr), 0) + term;
+    return problem_start_time_key(PROBLEM_NO_LEADER, problem_subject_of_name(nullptr), 0) + term;
 }
 
 uint64_t outage_leaderless_ms(const struct scan_context *l)
 {
     uint64_t age_ms;
 
-    (void)start_times_find(l->list->start_times, key_of_term(0), &age_ms);
+    (void)start_times_find(l->problems->start_times, term_start_key(0), &age_ms);
     return age_ms;
 }
 
 /* Fills in what has happened to the leadership since the service records were last advanced. A
  * follower that was cut off has missed nothing under an established leader, because the cluster has
  * kept working. */
-static void find_change(struct scan_context *l)
+static void detect_leader_change(struct scan_context *l)
 {
     const struct service_table *t = l->services;
-    const bool leads = l->members->by == l->self, is_new_term = t->term != l->public.term;
+    const bool leads = l->members->reported_by == l->self,
+               is_new_term = t->term != l->node_status.term;
     const uint64_t gap_ms =
         t->term ? (uint64_t)((service_time)l->in->now - t->polled_at) : outage_leaderless_ms(l);
 
-    if (!leads && l->leader_ms >= OUTAGE_NEW_LEADER_MS) {
+    if (!leads && l->leadership_age_ms >= OUTAGE_NEW_LEADER_MS) {
         return;
     }
-    l->is_first = !t->term;
-    l->leaderless_ms = is_new_term || (leads && l->scan->was_partial) ? gap_ms : 0;
+    l->is_first_poll = !t->term;
+    l->leaderless_ms = is_new_term || (leads && l->scan->lacked_leader_report) ? gap_ms : 0;
     /* If a poll and a term were missed, an election has preceded the last handover. */
     const bool has_missed_term =
-        l->public.term > t->term + 1 && l->leaderless_ms > SCAN_INTERVAL_MS;
+        l->node_status.term > t->term + 1 && l->leaderless_ms > SCAN_INTERVAL_MS;
     l->follows_election =
         t->term && (l->leaderless_ms > SERVICE_SETTLE_MS + SCAN_INTERVAL_MS || has_missed_term ||
-                    (is_new_term && !node_was_handed_over(l->node)));
+                    (is_new_term && !node_term_began_by_handover(l->node)));
     l->follows_handover = t->term && is_new_term && !l->follows_election;
 }
 
 /* ---- Outages from before this process ---- */
 
-void problem_scan_resume(struct problem_scan *scan, const struct past_problems *past)
+void problem_scan_resume_outages(struct problem_scan *scan, const struct past_problems *past)
 {
     uint32_t count = 0;
 
     for (uint32_t i = 0; i < past->count && count < PROBLEMS_MAX; i++) {
         const struct past_problem *p = &past->items[i];
 
-        if (p->was_open && past_problem_rank(p) == PAST_CRITICAL) {
-            scan->resumed[count++] = (struct resumed_outage){
-                problem_key(p->code, problem_subject(p->subject), 0), p->since_ms};
+        if (p->was_ongoing_at_save && past_problem_rank(p) == PAST_CRITICAL) {
+            scan->resumed_outages[count++] = (struct resumed_outage){
+                problem_start_time_key(p->code, problem_subject_of_name(p->subject), 0),
+                p->began_at_ms};
         }
     }
 }
@@ -68,30 +70,34 @@ void problem_scan_resume(struct problem_scan *scan, const struct past_problems *
 /* Forgets the outages inherited from the previous process, unless this node is the first leader
  * that it has seen, because the cluster may have worked without it. They also expire after
  * SERVICE_START_MS, because a service that stays away that long was stopped on purpose. */
-static void expire_resumed(const struct scan_context *l)
+static void expire_resumed_outages(const struct scan_context *l)
 {
-    const bool is_elected = l->members->by == l->self && !node_was_handed_over(l->node);
+    const bool is_elected =
+        l->members->reported_by == l->self && !node_term_began_by_handover(l->node);
 
-    if ((!l->scan->has_polled && !is_elected) || l->leader_ms > SERVICE_START_MS) {
-        memset(l->scan->resumed, 0, sizeof l->scan->resumed);
+    if ((!l->scan->has_had_leader_report && !is_elected) ||
+        l->leadership_age_ms > SERVICE_START_MS) {
+        memset(l->scan->resumed_outages, 0, sizeof l->scan->resumed_outages);
     }
 }
 
 /* Continues an outage in a new service record, if the previous process or a leader of 0.9.0 knows
  * of one. Such a leader sends no records, but the start times of an outage under `key` and
  * `~key`. */
-static void resume(const struct scan_context *l, struct service_status *s)
+static void resume_earlier_outage(const struct scan_context *l, struct service_status *s)
 {
     uint64_t age_ms;
 
-    if (start_times_find(l->list->start_times, ~s->key, &age_ms) && age_ms >= SERVICE_CRITICAL_MS &&
-        start_times_find(l->list->start_times, s->key, &age_ms)) {
-        service_record_outage(s, age_ms, scan_time(l));
+    if (start_times_find(l->problems->start_times, ~s->key, &age_ms) &&
+        age_ms >= SERVICE_CRITICAL_MS &&
+        start_times_find(l->problems->start_times, s->key, &age_ms)) {
+        service_resume_outage(s, age_ms, scan_now(l));
     }
-    for (struct resumed_outage *o = l->scan->resumed; o < l->scan->resumed + PROBLEMS_MAX; o++) {
+    for (struct resumed_outage *o = l->scan->resumed_outages;
+         o < l->scan->resumed_outages + PROBLEMS_MAX; o++) {
         if (o->key == s->key) {
-            age_ms = l->in->wall_ms - min_u64(l->in->wall_ms, o->since_ms);
-            service_record_outage(s, max_u64(age_ms, SERVICE_CRITICAL_MS), scan_time(l));
+            age_ms = l->in->wall_ms - min_u64(l->in->wall_ms, o->began_at_ms);
+            service_resume_outage(s, max_u64(age_ms, SERVICE_CRITICAL_MS), scan_now(l));
             o->key = 0;
         }
     }
@@ -101,35 +107,37 @@ static void resume(const struct scan_context *l, struct service_status *s)
 
 void services_begin_scan(struct scan_context *l)
 {
-    struct start_times *start_times = l->list->start_times;
+    struct start_times *start_times = l->problems->start_times;
 
-    if (!l->list->is_partial) {
-        l->leader_ms = start_times_record(start_times, key_of_term(l->public.term), 0, false);
-        expire_resumed(l);
-        find_change(l);
-        l->services->polls++;
+    if (!l->problems->lacks_leader_report) {
+        l->leadership_age_ms =
+            start_times_record(start_times, term_start_key(l->node_status.term), 0, false);
+        expire_resumed_outages(l);
+        detect_leader_change(l);
+        l->services->poll_count++;
         if (l->services->term == 0) {
-            l->services->began_at = scan_time(l) - (service_time)l->leaderless_ms;
+            l->services->history_began_at = scan_now(l) - (service_time)l->leaderless_ms;
         }
     }
-    start_times->has_new_leader = l->leader_ms < OUTAGE_NEW_LEADER_MS;
+    start_times->has_new_leader = l->leadership_age_ms < OUTAGE_NEW_LEADER_MS;
 }
 
 void services_end_scan(const struct scan_context *l)
 {
-    l->scan->was_partial = l->list->is_partial;
-    if (!l->list->is_partial) {
-        l->scan->has_polled = true;
-        services_end_poll(l->services, l->public.term, l->members->by == l->self, scan_time(l));
+    l->scan->lacked_leader_report = l->problems->lacks_leader_report;
+    if (!l->problems->lacks_leader_report) {
+        l->scan->has_had_leader_report = true;
+        services_end_poll(l->services, l->node_status.term, l->members->reported_by == l->self,
+                          scan_now(l));
     }
 }
 
-bool services_any_starts(const struct scan_context *l)
+bool services_any_starting(const struct scan_context *l)
 {
     SERVICE_RECORD_EACH (r, l->services) {
         const enum service_state state = r->status.state;
 
-        if (!l->list->is_partial && r->poll == l->services->polls &&
+        if (!l->problems->lacks_leader_report && r->last_poll_number == l->services->poll_count &&
             (state == SERVICE_STOPPING || state == SERVICE_STARTING || state == SERVICE_MOVING)) {
             return true;
         }
@@ -137,43 +145,46 @@ bool services_any_starts(const struct scan_context *l)
     return false;
 }
 
-struct service_record *services_open(const struct scan_context *l, uint64_t key)
+struct service_record *services_get_for_poll(const struct scan_context *l, uint64_t key)
 {
-    struct service_record *r = services_get(l->services, key);
+    struct service_record *r = services_find_by_key(l->services, key);
 
     if (!r) {
-        r = services_add(l->services, key, scan_time(l));
-        resume(l, &r->status);
+        r = services_add(l->services, key, scan_now(l));
+        resume_earlier_outage(l, &r->status);
     }
-    r->poll = l->services->polls;
+    r->last_poll_number = l->services->poll_count;
     return r;
 }
 
 /* ---- The problems ---- */
 
-static const char *kind_of(const struct problem_draft *draft)
+static const char *subject_kind_word(const struct problem_draft *draft)
 {
-    return problem_kind_word(problem_table[draft->code].kind);
+    return problem_kind_word(problem_table[draft->code].subject_kind);
 }
 
-struct problem_draft services_draft(const struct scan_context *l, const struct service_record *r,
-                                    struct problem_draft draft)
+struct problem_draft services_complete_draft(const struct scan_context *l,
+                                             const struct service_record *r,
+                                             struct problem_draft draft)
 {
     const struct service_status *s = &r->status;
-    const struct service_failure *failure = service_present_failure(r);
-    const service_time now = scan_time(l);
+    const struct service_failure *failure = service_outage_cause(r);
+    const service_time now = scan_now(l);
 
     draft.cause = failure ? &failure->cause : nullptr;
     draft.cause_member = failure ? failure->member : 0;
-    draft.has_own_times = true;
+    draft.is_age_final = true;
     draft.follows_quorum_loss = s->lost_quorum;
     draft.has_never_run = !s->has_run && s->state != SERVICE_DOWN && !s->failures;
-    draft.age_ms =
-        service_age_ms(s, s->state == SERVICE_STOPPED ? SERVICE_LEFT : SERVICE_WENT_DOWN, now);
-    draft.lasted_ms = s->state == SERVICE_STOPPED ? draft.age_ms : service_counted_ms(s, now);
-    draft.proving_ms = s->state == SERVICE_PROVING
-                           ? (uint32_t)min_u64(service_age_ms(s, SERVICE_RESUMED, now), UINT32_MAX)
-                           : 0;
+    draft.age_ms = service_ms_since_event(
+        s, s->state == SERVICE_STOPPED ? SERVICE_LEFT : SERVICE_WENT_DOWN, now);
+    draft.counted_duration_ms =
+        s->state == SERVICE_STOPPED ? draft.age_ms : service_counted_outage_ms(s, now);
+    draft.probation_elapsed_ms =
+        s->state == SERVICE_PROVING
+            ? (uint32_t)min_u64(service_ms_since_event(s, SERVICE_RESUMED, now), UINT32_MAX)
+            : 0;
     return draft;
 }
 
@@ -181,31 +192,32 @@ void services_record_failure(const struct scan_context *l, struct service_record
                              const struct problem_draft *draft)
 {
     const struct service_failure *f =
-        r->obstacle.cause.code == CAUSE_UNREADY ? &r->obstacle : &r->last_failure;
-    const service_time now = scan_time(l);
-    const bool is_down = service_is_down(&r->status, now);
+        r->start_obstacle.cause.code == CAUSE_UNREADY ? &r->start_obstacle : &r->last_failure;
+    const service_time now = scan_now(l);
+    const bool is_down = service_is_critically_down(&r->status, now);
 
     if (is_down) {
-        r->listed_at = now;
+        r->last_critical_at = now;
     }
-    if (!l->in->failures || !f->cause.code ||
+    if (!l->in->failure_history || !f->cause.code ||
         (!r->status.failures && r->status.state != SERVICE_DOWN) ||
-        f->at + SERVICE_CRITICAL_MS < now ||
-        (!is_down && f->at <= r->listed_at + SCAN_INTERVAL_MS)) {
+        f->failed_at + SERVICE_CRITICAL_MS < now ||
+        (!is_down && f->failed_at <= r->last_critical_at + SCAN_INTERVAL_MS)) {
         return;
     }
     struct problem failure = {.code = draft->code,
                               .is_minor = draft->is_minor,
-                              .age_ms = (uint64_t)(now - f->at),
+                              .age_ms = (uint64_t)(now - f->failed_at),
                               .cause = f->cause,
                               .cause_member = f->member};
 
-    memcpy(failure.subject, problem_name(draft->subject).text, sizeof failure.subject);
-    (void)snprintf(failure.text, sizeof failure.text, "the %s %s failed", kind_of(draft),
+    memcpy(failure.subject, problem_escape_name(draft->subject).text, sizeof failure.subject);
+    (void)snprintf(failure.text, sizeof failure.text, "the %s %s failed", subject_kind_word(draft),
                    failure.subject);
     /* A critical outage has its own line, so each of its causes is recorded only once. */
-    const uint64_t outage_ms = is_down ? service_age_ms(&r->status, SERVICE_WENT_DOWN, f->at) : 0;
-    past_problems_add_failure(l->in->failures, &failure, l->in->wall_ms,
+    const uint64_t outage_ms =
+        is_down ? service_ms_since_event(&r->status, SERVICE_WENT_DOWN, f->failed_at) : 0;
+    past_problems_add_failure(l->in->failure_history, &failure, l->in->wall_ms,
                               SERVICE_CRITICAL_MS + outage_ms, is_down);
 }
 
@@ -223,35 +235,39 @@ static bool lacks_leader_critically(const struct problem_list *list)
 
 /* Returns how much of an outage counts on a member without a leader. That member cannot see whether
  * a young instance has kept running, so the time since its last poll counts. */
-static uint64_t recalled_ms(const struct scan_context *l, const struct service_status *s)
+static uint64_t leaderless_outage_ms(const struct scan_context *l, const struct service_status *s)
 {
     const service_time polled_at = l->services->polled_at;
 
     return s->state == SERVICE_PROVING
-               ? service_counted_ms(s, polled_at) + (uint64_t)(scan_time(l) - polled_at)
-               : service_counted_ms(s, scan_time(l));
+               ? service_counted_outage_ms(s, polled_at) + (uint64_t)(scan_now(l) - polled_at)
+               : service_counted_outage_ms(s, scan_now(l));
 }
 
-void services_add_last_known(const struct scan_context *l, uint64_t key, struct problem_draft draft)
+void services_add_last_outage(const struct scan_context *l, uint64_t key,
+                              struct problem_draft draft)
 {
-    const struct service_record *r = services_get(l->services, key);
+    const struct service_record *r = services_find_by_key(l->services, key);
 
     /* An instance gives up its claim just before its member notices that the leader is gone.
      * Such an outage is a consequence of that loss, and the problem of the leadership stands for
      * it. */
-    if (r && recalled_ms(l, &r->status) >= SERVICE_CRITICAL_MS &&
-        service_age_ms(&r->status, SERVICE_WENT_DOWN, l->services->polled_at) > SERVICE_SETTLE_MS) {
-        draft = services_draft(l, r, draft);
-        draft.lasted_ms = recalled_ms(l, &r->status);
-        problem_add(l->list, &draft, "the %s %s was down when this member last had a leader",
-                    kind_of(&draft), problem_name(draft.subject).text);
-    } else if (r && r->status.state == SERVICE_UNCONFIRMED && !lacks_leader_critically(l->list)) {
-        draft = services_draft(l, r, draft);
-        draft.lasted_ms = service_age_ms(&r->status, SERVICE_UNCONFIRMED_SINCE, scan_time(l));
+    if (r && leaderless_outage_ms(l, &r->status) >= SERVICE_CRITICAL_MS &&
+        service_ms_since_event(&r->status, SERVICE_WENT_DOWN, l->services->polled_at) >
+            SERVICE_SETTLE_MS) {
+        draft = services_complete_draft(l, r, draft);
+        draft.counted_duration_ms = leaderless_outage_ms(l, &r->status);
+        problem_add(l->problems, &draft, "the %s %s was down when this member last had a leader",
+                    subject_kind_word(&draft), problem_escape_name(draft.subject).text);
+    } else if (r && r->status.state == SERVICE_UNCONFIRMED &&
+               !lacks_leader_critically(l->problems)) {
+        draft = services_complete_draft(l, r, draft);
+        draft.counted_duration_ms =
+            service_ms_since_event(&r->status, SERVICE_UNCONFIRMED_SINCE, scan_now(l));
         problem_add(
-            l->list, &draft,
+            l->problems, &draft,
             "the holder of the %s %s had not been heard from when this member last had a leader",
-            kind_of(&draft), problem_name(draft.subject).text);
+            subject_kind_word(&draft), problem_escape_name(draft.subject).text);
     }
 }
 
@@ -262,12 +278,12 @@ static void warn_of_no_standby(const struct scan_context *l, const struct proble
                                bool needs_one)
 {
     uint64_t age_ms;
-    const bool is_open = start_times_find(l->list->start_times,
-                                          problem_key(draft->code, draft->subject, 0), &age_ms);
+    const bool is_open = start_times_find(
+        l->problems->start_times, problem_start_time_key(draft->code, draft->subject, 0), &age_ms);
 
     if (!draft->is_minor && (needs_one || (is_open && age_ms < STANDBY_MEMORY_MS))) {
-        problem_add(l->list, draft, "the %s %s has no standby", kind_of(draft),
-                    problem_name(draft->subject).text);
+        problem_add(l->problems, draft, "the %s %s has no standby", subject_kind_word(draft),
+                    problem_escape_name(draft->subject).text);
     }
 }
 
@@ -287,18 +303,20 @@ void services_check_standbys(const struct scan_context *l, const struct service_
     if (l->members->count > 1 && !r->standbys_count) {
         warn_of_no_standby(l, &draft, needs_one);
     } else if (l->members->count > 1 && count == r->standbys_count) {
-        draft.has_own_times = true; /* no restart is under way, so the warning needs no delay */
-        draft.age_ms = start_times_record(l->list->start_times,
-                                          problem_key(draft.code, draft.subject, 0), 0, false);
-        draft.lasted_ms = UINT64_MAX;
+        draft.is_age_final = true; /* no restart is under way, so the warning needs no delay */
+        draft.age_ms =
+            start_times_record(l->problems->start_times,
+                               problem_start_time_key(draft.code, draft.subject, 0), 0, false);
+        draft.counted_duration_ms = UINT64_MAX;
         if (explains_standby) {
             draft.cause = &failure->cause;
             draft.cause_member = failure->member;
             buf_put_str(&failed, "; ");
             cause_put_text(draft.cause, node_label(l->node, failure->member).text, &failed);
         }
-        problem_add(l->list, &draft, "the %s %s has failed on each standby: %s", kind_of(&draft),
-                    problem_name(draft.subject).text, buf_str(&failed));
+        problem_add(l->problems, &draft, "the %s %s has failed on each standby: %s",
+                    subject_kind_word(&draft), problem_escape_name(draft.subject).text,
+                    buf_str(&failed));
     }
     buf_done(&failed);
 }

@@ -12,13 +12,13 @@
  * transaction follow its STATE_OP_TXN step. */
 struct answer_step {
     enum state_op_type type;
-    uint32_t depth; /* nesting depth; 1 in the outermost transaction */
-    bool succeeded; /* TXN: its compares held */
-    bool more;      /* RANGE: the limit left out keys */
+    uint32_t nesting_depth; /* nesting depth; 1 in the outermost transaction */
+    bool succeeded;         /* TXN: its compares held */
+    bool has_more_keys;     /* RANGE: the limit left out keys */
     /* RANGE: keys in the span, whatever limit and filters say. DELETE, REVOKE: deleted keys */
-    uint64_t count;
-    /* indexes for answer_key(). RANGE: the keys found. Otherwise see STATE_PREVIOUS */
-    uint32_t first, keys;
+    uint64_t matched_count;
+    /* indexes for answer_key_at(). RANGE: the keys found. Otherwise see STATE_PREVIOUS */
+    uint32_t first_key_index, keys_count;
 };
 
 struct answer_key {
@@ -37,8 +37,8 @@ struct state_answer { /* all zeros if empty; must not be moved once it has conte
     struct answer_key inline_keys[ANSWER_INLINE_MAX];
 };
 
-struct state_kv answer_key(const struct state_answer *a, uint32_t number);
-void answer_add_keys_of(struct state_answer *a, const struct state_answer *other);
+struct state_kv answer_key_at(const struct state_answer *a, uint32_t number);
+void answer_append_keys_from(struct state_answer *a, const struct state_answer *other);
 void answer_done(struct state_answer *a);
 void answer_free(struct state_answer *a); /* for an answer from mem_zalloc(), or NULL */
 
@@ -47,7 +47,8 @@ void answer_free(struct state_answer *a); /* for an answer from mem_zalloc(), or
 void answer_add_key(struct state_answer *a, struct kv_item *item);
 /* call it after adding the step's keys */
 void answer_add_step(struct state_answer *a, struct answer_step step);
-void answer_keep_keys(struct state_answer *a, uint32_t count); /* drops all but the first `count` */
-void answer_keep_steps(struct state_answer *a, uint32_t count);
+void answer_truncate_keys(struct state_answer *a,
+                          uint32_t count); /* drops all but the first `count` */
+void answer_truncate_steps(struct state_answer *a, uint32_t count);
 
 #endif

@@ -19,11 +19,11 @@ struct change {
 };
 
 /* returns an item that has the changed key */
-const struct kv_item *change_key(const struct change *change);
+const struct kv_item *change_key_item(const struct change *change);
 struct kv_item *
-change_unknown_version(const uint8_t *key,
-                       uint16_t key_size); /* returns a key-only item; one reference */
-void change_summarize(const struct change *change, struct summary *summary);
+change_new_key_only_item(const uint8_t *key,
+                         uint16_t key_size); /* returns a key-only item; one reference */
+void change_summarize(const struct change *change, struct change_summary *summary);
 void change_done(const struct change *change);
 
 #endif

@@ -13,12 +13,12 @@ void state_command_encode(const struct state_command *c, struct buf *out)
     buf_reserve(out, STATE_COMMAND_HEADER_SIZE + c->txn_size);
     buf_put_u8(out, COMMAND_VERSION);
     buf_put_u8(out, COMMAND_KIND_TXN);
-    buf_put_u32(out, c->request.node);
-    buf_put_u64(out, c->request.incarnation);
-    buf_put_u64(out, c->request.seq);
-    buf_put_u64(out, c->request.floor);
+    buf_put_u32(out, c->request_id.origin_node);
+    buf_put_u64(out, c->request_id.incarnation);
+    buf_put_u64(out, c->request_id.seq);
+    buf_put_u64(out, c->request_id.lowest_pending_seq);
     buf_put_u64(out, c->time_ms);
-    buf_put_u64(out, c->quota);
+    buf_put_u64(out, c->quota_bytes);
     buf_put(out, c->txn, c->txn_size);
 }
 
@@ -29,13 +29,13 @@ int state_command_decode(const void *data, size_t size, struct state_command *c)
     uint8_t version = cursor_u8(&at);
     uint8_t kind = cursor_u8(&at);
 
-    found.request.node = cursor_u32(&at);
-    found.request.incarnation = cursor_u64(&at);
-    found.request.seq = cursor_u64(&at);
-    found.request.floor = cursor_u64(&at);
+    found.request_id.origin_node = cursor_u32(&at);
+    found.request_id.incarnation = cursor_u64(&at);
+    found.request_id.seq = cursor_u64(&at);
+    found.request_id.lowest_pending_seq = cursor_u64(&at);
     found.time_ms = cursor_u64(&at);
-    found.quota = cursor_u64(&at);
-    if (at.bad || version != COMMAND_VERSION || kind != COMMAND_KIND_TXN) {
+    found.quota_bytes = cursor_u64(&at);
+    if (at.has_overrun || version != COMMAND_VERSION || kind != COMMAND_KIND_TXN) {
         return -RD_EINVALID;
     }
     found.txn = at.data;

@@ -15,20 +15,21 @@ enum {
 
 /* Identifies a request, so that a repeated one is applied only once (thesis 6.3). */
 struct request_id {
-    uint32_t node; /* the member that the client is connected to; 0: no id, applied each time */
+    uint32_t
+        origin_node; /* the member that the client is connected to; 0: no id, applied each time */
     uint64_t incarnation; /* counts the starts of that node's process; durable */
     uint64_t seq;         /* counts the requests of that process, from 1 */
     /* The lowest seq that the process still waits for. Results below it may be forgotten, and a
      * late duplicate below it is not applied. seq - floor < STATE_WINDOW_MAX */
-    uint64_t floor;
+    uint64_t lowest_pending_seq;
 };
 
 /* The whole payload of an entry: the fields that the leader adds, then the encoded transaction. */
 struct state_command {
-    struct request_id request;
+    struct request_id request_id;
     uint64_t time_ms; /* leader's wall clock, for information only */
     /* leader's state_max_bytes: part of the entry, so all nodes refuse the same growth */
-    uint64_t quota;
+    uint64_t quota_bytes;
     const uint8_t *txn; /* borrowed */
     size_t txn_size;
 };

@@ -2,19 +2,19 @@
 
 #include "core/state/lock_keys.h"
 
-uint64_t forgotten_at(const struct state *s, struct cursor name)
+uint64_t forgotten_lock_revision(const struct state *s, struct cursor name)
 {
     const struct kv_item *item = lock_key_find(s, LOCK_KEY_FORGOTTEN, name);
 
     return item ? item->mod_revision : 0;
 }
 
-bool forgotten_is_new(const struct state *s)
+bool forgotten_in_last_revision(const struct state *s)
 {
-    for (uint32_t i = 0; s->level > 1 && i < s->run->changes_count; i++) {
-        const struct kv_item *item = s->run->changes[i].after;
+    for (uint32_t i = 0; s->feature_level > 1 && i < s->running_txn->changes_count; i++) {
+        const struct kv_item *item = s->running_txn->changes[i].after;
 
-        if (item && lock_key_name(LOCK_KEY_FORGOTTEN, item).left) {
+        if (item && lock_key_lock_name(LOCK_KEY_FORGOTTEN, item).left) {
             return true;
         }
     }
@@ -35,16 +35,17 @@ static const struct kv_item *find_record_to_drop(const struct state *s)
     return count >= FORGOTTEN_MAX ? oldest : NULL;
 }
 
-void forgotten_put(const struct state *s, struct cursor name, struct buf *memory,
-                   struct state_txn *txn)
+void forgotten_add_to_txn(const struct state *s, struct cursor name, struct buf *memory,
+                          struct state_txn *txn)
 {
-    const struct kv_item *surplus = forgotten_at(s, name) ? NULL : find_record_to_drop(s);
+    const struct kv_item *surplus =
+        forgotten_lock_revision(s, name) ? NULL : find_record_to_drop(s);
 
     if (surplus) {
         txn->ops[txn->ops_count++] = (struct state_op){
             .type = STATE_OP_DELETE, .key = surplus->key, .key_size = surplus->key_size};
     }
-    const struct span key = lock_key_build(LOCK_KEY_FORGOTTEN, name, memory);
+    const struct key_span key = lock_key_build(LOCK_KEY_FORGOTTEN, name, memory);
     txn->ops[txn->ops_count++] =
         (struct state_op){.type = STATE_OP_PUT, .key = key.key, .key_size = key.key_size};
 }

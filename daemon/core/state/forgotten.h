@@ -10,13 +10,14 @@
 enum { FORGOTTEN_MAX = 1000 }; /* records; a further one replaces the oldest */
 
 /* the revision of the lock's record, or 0 */
-uint64_t forgotten_at(const struct state *s, struct cursor name);
-bool forgotten_is_new(const struct state *s); /* true if the newest revision has written a record */
+uint64_t forgotten_lock_revision(const struct state *s, struct cursor name);
+bool forgotten_in_last_revision(
+    const struct state *s); /* true if the newest revision has written a record */
 
 /* Adds operations to `txn` that record the lock `name` as forgotten, and delete the oldest record
  * if there are already FORGOTTEN_MAX. They borrow from `memory`, which must be empty, and from the
  * state. The name has 1 to STATE_NAME_MAX bytes. */
-void forgotten_put(const struct state *s, struct cursor name, struct buf *memory,
-                   struct state_txn *txn);
+void forgotten_add_to_txn(const struct state *s, struct cursor name, struct buf *memory,
+                          struct state_txn *txn);
 
 #endif

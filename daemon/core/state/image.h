@@ -8,13 +8,13 @@
 
 #include "core/state/state.h"
 
-struct image;
+struct state_image;
 
 /* `*digest` gets the digest of the image's rows */
-struct image *image_new(const struct state *s, uint64_t *digest);
+struct state_image *image_new(const struct state *s, uint64_t *digest);
 /* Appends about `bytes` of the next rows, in the format of stream.h. Returns false if no rows are
  * left. */
-bool image_read(struct image *image, size_t bytes, struct buf *out);
-void image_free(struct image *image);
+bool image_read_rows(struct state_image *image, size_t bytes, struct buf *out);
+void image_free(struct state_image *image);
 
 #endif

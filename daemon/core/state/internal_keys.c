@@ -7,17 +7,17 @@
 
 static const char loss_key[] = INTERNAL_LOSS_KEY;
 
-uint32_t internal_keys_split_span(const struct span *span, struct span parts[2])
+uint32_t internal_keys_split_span(const struct key_span *span, struct key_span parts[2])
 {
     static const uint8_t first[] = INTERNAL_PREFIX, after[] = "\0raftd0";
     const uint16_t size = sizeof first - 1;
 
-    if (span->end_size == 0 || !span_has(span, first, size)) {
+    if (span->end_size == 0 || !span_has_key(span, first, size)) {
         return 0;
     }
-    parts[0] = (struct span){span->key, first, span->key_size, size};
-    parts[1] = (struct span){after, span->end, size, span->end_size};
-    return span_has(span, after, size) ? 2 : 1;
+    parts[0] = (struct key_span){span->key, first, span->key_size, size};
+    parts[1] = (struct key_span){after, span->end, size, span->end_size};
+    return span_has_key(span, after, size) ? 2 : 1;
 }
 
 /* ---- Flags. The value of CANDIDATE_FLAG_MEMBER is: u32 member, u8 flags, the candidate's key
@@ -27,7 +27,7 @@ enum { YIELDS = 1, UNFIT = 2, AWARE = 4, PAUSABLE = 8, MEMBER_HEAD = 5 };
 
 /* Returns the internal key of one of a lease's flags. The key does not end with the lease id, so
  * that it cannot be taken for a lock candidate's key. */
-static struct internal_key flag_key(enum candidate_flag flag, uint64_t lease)
+static struct internal_key candidate_flag_key(enum candidate_flag flag, uint64_t lease)
 {
     struct internal_key key = {.size = sizeof INTERNAL_PREFIX - 1, .bytes = INTERNAL_PREFIX};
 
@@ -36,42 +36,42 @@ static struct internal_key flag_key(enum candidate_flag flag, uint64_t lease)
     return key;
 }
 
-static const struct kv_item *find_flag(const struct state *s, enum candidate_flag flag,
-                                       uint64_t lease)
+static const struct kv_item *find_candidate_flag(const struct state *s, enum candidate_flag flag,
+                                                 uint64_t lease)
 {
-    const struct internal_key key = flag_key(flag, lease);
+    const struct internal_key key = candidate_flag_key(flag, lease);
 
-    return kv_find(&s->map, key.bytes, key.size);
+    return kv_find(&s->keys, key.bytes, key.size);
 }
 
 struct candidate_flags candidate_flags_find(const struct state *s, uint64_t lease)
 {
-    const struct kv_item *member = find_flag(s, CANDIDATE_FLAG_MEMBER, lease);
+    const struct kv_item *member = find_candidate_flag(s, CANDIDATE_FLAG_MEMBER, lease);
     struct cursor value =
         member ? cursor_over(kv_value(member), member->value_size) : cursor_over(NULL, 0);
     struct candidate_flags c = {.member = cursor_u32(&value)};
-    const struct kv_item *chosen = find_flag(s, CANDIDATE_FLAG_CHOSEN, lease);
+    const struct kv_item *chosen = find_candidate_flag(s, CANDIDATE_FLAG_CHOSEN, lease);
     uint8_t flags = cursor_u8(&value);
 
-    c.key = value;
-    c.yields = flags & YIELDS;
+    c.candidate_key = value;
+    c.yields_when_asked = flags & YIELDS;
     c.is_unfit = flags & UNFIT;
     c.is_drainable = flags & AWARE;
     c.is_pausable = flags & PAUSABLE;
     c.is_evicted = lease_is_evicted(s, lease);
-    c.is_asked = find_flag(s, CANDIDATE_FLAG_ASKED, lease) != NULL;
+    c.is_asked_to_yield = find_candidate_flag(s, CANDIDATE_FLAG_ASKED, lease) != NULL;
     c.is_starting = chosen != NULL;
-    c.named_at = member ? member->mod_revision : 0;
-    c.chosen_at = chosen ? chosen->mod_revision : 0;
+    c.member_flag_revision = member ? member->mod_revision : 0;
+    c.chosen_revision = chosen ? chosen->mod_revision : 0;
     return c;
 }
 
-uint32_t internal_keys_of_lease(const struct state *s, uint64_t lease)
+uint32_t lease_count_internal_keys(const struct state *s, uint64_t lease)
 {
     uint32_t count = 0;
 
     for (struct kv_item *item =
-             kv_leased_from(&s->map, lease, INTERNAL_PREFIX, sizeof INTERNAL_PREFIX - 1);
+             kv_first_leased_from_key(&s->keys, lease, INTERNAL_PREFIX, sizeof INTERNAL_PREFIX - 1);
          item && is_internal_key(item->key, item->key_size); item = kv_next_leased(item)) {
         count++;
     }
@@ -80,33 +80,34 @@ uint32_t internal_keys_of_lease(const struct state *s, uint64_t lease)
 
 bool lease_is_evicted(const struct state *s, uint64_t lease)
 {
-    return find_flag(s, CANDIDATE_FLAG_EVICTED, lease) != NULL;
+    return find_candidate_flag(s, CANDIDATE_FLAG_EVICTED, lease) != NULL;
 }
 
-bool candidate_flags_set_by(const struct candidate_flags *c, const void *key, size_t key_size)
+bool candidate_flags_match_key(const struct candidate_flags *c, const void *key, size_t key_size)
 {
-    return c->key.left == key_size && memcmp(c->key.data, key, key_size) == 0;
+    return c->candidate_key.left == key_size && memcmp(c->candidate_key.data, key, key_size) == 0;
 }
 
 bool lease_has_other_candidate(const struct state *s, uint64_t lease, const void *key,
                                size_t key_size)
 {
     const struct candidate_flags c = candidate_flags_find(s, lease);
-    const struct kv_item *other = c.key.left ? kv_find(&s->map, c.key.data, c.key.left) : NULL;
+    const struct kv_item *other =
+        c.candidate_key.left ? kv_find(&s->keys, c.candidate_key.data, c.candidate_key.left) : NULL;
 
-    return other && other->lease == lease && !candidate_flags_set_by(&c, key, key_size);
+    return other && other->lease == lease && !candidate_flags_match_key(&c, key, key_size);
 }
 
 struct state_op candidate_flag_op(enum state_op_type type, enum candidate_flag flag, uint64_t lease,
                                   struct internal_key *memory)
 {
-    *memory = flag_key(flag, lease);
+    *memory = candidate_flag_key(flag, lease);
     return (struct state_op){
         .type = type, .key = memory->bytes, .key_size = memory->size, .lease = lease};
 }
 
-struct state_op candidate_member_put(uint64_t lease, const struct candidate_flags *c,
-                                     struct member_flag_memory *memory)
+struct state_op candidate_member_flag_op(uint64_t lease, const struct candidate_flags *c,
+                                         struct member_flag_buffer *memory)
 {
     struct state_op put =
         candidate_flag_op(STATE_OP_PUT, CANDIDATE_FLAG_MEMBER, lease, &memory->key);
@@ -114,24 +115,24 @@ struct state_op candidate_member_put(uint64_t lease, const struct candidate_flag
     for (unsigned i = 0; i < 4; i++) { /* as buf_put_u32() */
         memory->value[i] = (uint8_t)(c->member >> (8 * i));
     }
-    memory->value[4] = (uint8_t)((c->yields ? YIELDS : 0) | (c->is_unfit ? UNFIT : 0) |
+    memory->value[4] = (uint8_t)((c->yields_when_asked ? YIELDS : 0) | (c->is_unfit ? UNFIT : 0) |
                                  (c->is_drainable ? AWARE : 0) | (c->is_pausable ? PAUSABLE : 0));
-    memcpy(memory->value + MEMBER_HEAD, c->key.data, c->key.left);
+    memcpy(memory->value + MEMBER_HEAD, c->candidate_key.data, c->candidate_key.left);
     put.value = memory->value;
-    put.value_size = MEMBER_HEAD + (uint32_t)c->key.left;
+    put.value_size = MEMBER_HEAD + (uint32_t)c->candidate_key.left;
     return put;
 }
 
-struct span candidate_flags_span(uint64_t lease, struct internal_key memory[2])
+struct key_span candidate_flags_span(uint64_t lease, struct internal_key memory[2])
 {
-    memory[0] = flag_key(0, lease);
-    memory[1] = flag_key(CANDIDATE_FLAG_COUNT, lease);
-    return (struct span){memory[0].bytes, memory[1].bytes, memory[0].size, memory[1].size};
+    memory[0] = candidate_flag_key(0, lease);
+    memory[1] = candidate_flag_key(CANDIDATE_FLAG_COUNT, lease);
+    return (struct key_span){memory[0].bytes, memory[1].bytes, memory[0].size, memory[1].size};
 }
 
 /* ---- A member that is about to be removed ---- */
 
-static struct internal_key leaving_key(uint32_t member)
+static struct internal_key leaving_flag_key(uint32_t member)
 {
     struct internal_key key = {.size = sizeof INTERNAL_PREFIX - 1, .bytes = INTERNAL_PREFIX};
 
@@ -140,10 +141,10 @@ static struct internal_key leaving_key(uint32_t member)
     return key;
 }
 
-struct state_op leaving_flag_put(uint32_t member, const struct uuid *store, uint64_t lease,
-                                 struct internal_key *memory)
+struct state_op leaving_flag_put_op(uint32_t member, const struct uuid *store, uint64_t lease,
+                                    struct internal_key *memory)
 {
-    *memory = leaving_key(member);
+    *memory = leaving_flag_key(member);
     return (struct state_op){.type = STATE_OP_PUT,
                              .key = memory->bytes,
                              .key_size = memory->size,
@@ -152,9 +153,9 @@ struct state_op leaving_flag_put(uint32_t member, const struct uuid *store, uint
                              .lease = lease};
 }
 
-static struct state_kv find_leaving(const struct state *s, uint32_t member)
+static struct state_kv find_leaving_flag(const struct state *s, uint32_t member)
 {
-    const struct internal_key key = leaving_key(member);
+    const struct internal_key key = leaving_flag_key(member);
     struct state_kv kv;
 
     return state_get(s, key.bytes, key.size, &kv) ? kv : (struct state_kv){0};
@@ -162,7 +163,7 @@ static struct state_kv find_leaving(const struct state *s, uint32_t member)
 
 bool leaving_flag_is_set(const struct state *s, uint32_t member, const struct uuid *store)
 {
-    const struct state_kv kv = find_leaving(s, member);
+    const struct state_kv kv = find_leaving_flag(s, member);
 
     return kv.lease && (!store || kv.value_size != sizeof store->bytes ||
                         memcmp(kv.value, store->bytes, kv.value_size) == 0);
@@ -170,17 +171,17 @@ bool leaving_flag_is_set(const struct state *s, uint32_t member, const struct uu
 
 uint64_t leaving_flag_lease(const struct state *s, uint32_t member)
 {
-    return find_leaving(s, member).lease;
+    return find_leaving_flag(s, member).lease;
 }
 
 uint64_t leaving_flag_revision(const struct state *s, uint32_t member)
 {
-    return find_leaving(s, member).create_revision;
+    return find_leaving_flag(s, member).create_revision;
 }
 
 /* ---- A loss of entries ---- */
 
-void internal_record_loss(struct state *s, uint64_t revision, struct state_rows *rows)
+void internal_record_data_loss(struct state *s, uint64_t revision, struct state_rows *rows)
 {
     struct buf value = BUF_INIT;
 
@@ -196,14 +197,14 @@ void internal_record_loss(struct state *s, uint64_t revision, struct state_rows 
     buf_done(&value);
 }
 
-bool lease_predates_loss(const struct state *s, uint64_t lease)
+bool lease_predates_data_loss(const struct state *s, uint64_t lease)
 {
     struct state_kv loss;
 
     if (!state_get(s, loss_key, sizeof loss_key - 1, &loss)) {
         return false;
     }
-    const struct state_lease *found = state_lease(s, lease);
+    const struct state_lease *found = state_find_lease(s, lease);
     struct cursor index = cursor_over(loss.value, loss.value_size);
-    return found && found->granted <= cursor_u64(&index);
+    return found && found->grant_index <= cursor_u64(&index);
 }

@@ -16,11 +16,11 @@ struct kv_item {
     RB_ENTRY(kv_item) lease_link;
     uint64_t create_revision, mod_revision;
     uint64_t version;
-    uint64_t lease;         /* 0: none */
-    uint64_t hash;          /* its part of the digest */
-    RB_ENTRY(kv_item) link; /* close to the key, because a search reads both */
-    uint64_t tree_oldest;   /* the lowest create revision in this item's subtree */
-    uint32_t tree_count;    /* the number of keys in this item's subtree */
+    uint64_t lease;                  /* 0: none */
+    uint64_t hash;                   /* its part of the digest */
+    RB_ENTRY(kv_item) key_tree_link; /* close to the key, because a search reads both */
+    uint64_t subtree_oldest;         /* the lowest create revision in this item's subtree */
+    uint32_t subtree_count;          /* the number of keys in this item's subtree */
     uint32_t refs;
     uint32_t value_size;
     uint16_t key_size;
@@ -34,15 +34,15 @@ void kv_unref(struct kv_item *item);                    /* NULL is allowed */
 void kv_prefetch(const struct kv_item *item);    /* prepares for kv_unref(); NULL is allowed */
 bool kv_is_internal(const struct kv_item *item); /* true for an internal key (internal_keys.h) */
 const uint8_t *kv_value(const struct kv_item *item);
-struct state_kv kv_view(const struct kv_item *item);
-uint64_t kv_cost(const struct kv_item *item); /* its part of kv_map.bytes; NULL: 0 */
+struct state_kv kv_item_view(const struct kv_item *item);
+uint64_t kv_quota_bytes(const struct kv_item *item); /* its part of kv_map.bytes; NULL: 0 */
 
 RB_HEAD(kv_tree, kv_item);
 RB_HEAD(kv_leased, kv_item);
 
 struct kv_map {
     struct kv_tree tree;
-    struct kv_leased leased; /* keys that have a lease: by lease, then by key */
+    struct kv_leased lease_tree; /* keys that have a lease: by lease, then by key */
     struct queue_index lock_queues;
     uint64_t count;
     uint64_t bytes;  /* keys and values, and STATE_KEY_COST for each key */
@@ -60,21 +60,21 @@ struct kv_item *kv_find(const struct kv_map *m, const void *key, size_t key_size
 struct kv_item *kv_lower_bound(const struct kv_map *m, const void *key, size_t key_size);
 struct kv_item *kv_next(struct kv_item *item);
 /* These functions iterate in key order over the items of a span, or of a lease. */
-struct kv_item *kv_first_in(const struct kv_map *m, const struct span *span);
-struct kv_item *kv_next_in(struct kv_item *item, const struct span *span);
+struct kv_item *kv_first_in_span(const struct kv_map *m, const struct key_span *span);
+struct kv_item *kv_next_in_span(struct kv_item *item, const struct key_span *span);
 struct kv_item *kv_first_leased(const struct kv_map *m, uint64_t lease);
-struct kv_item *kv_leased_from(const struct kv_map *m, uint64_t lease, const void *key,
-                               size_t key_size);
+struct kv_item *kv_first_leased_from_key(const struct kv_map *m, uint64_t lease, const void *key,
+                                         size_t key_size);
 struct kv_item *kv_next_leased(struct kv_item *item);
 /* These two functions iterate backwards over the items of a span. */
-struct kv_item *kv_last_in(const struct kv_map *m, const struct span *span);
-struct kv_item *kv_previous_in(struct kv_item *item, const struct span *span);
+struct kv_item *kv_last_in_span(const struct kv_map *m, const struct key_span *span);
+struct kv_item *kv_previous_in_span(struct kv_item *item, const struct key_span *span);
 /* Returns the item of a span that was created first. Among those of one revision, the lowest key
  * wins. */
-struct kv_item *kv_oldest_in(const struct kv_map *m, const struct span *span);
-uint64_t kv_count_in(const struct kv_map *m, const struct span *span);
+struct kv_item *kv_oldest_in_span(const struct kv_map *m, const struct key_span *span);
+uint64_t kv_count_in_span(const struct kv_map *m, const struct key_span *span);
 /* counts internal keys (internal_keys.h); `span` may be NULL */
-uint64_t kv_count_internal(const struct kv_map *m, const struct span *span);
+uint64_t kv_count_internal(const struct kv_map *m, const struct key_span *span);
 
 /* Replaces one version of a key by another. `old` is NULL for a new key, and `item` is NULL for a
  * deletion. The map takes the caller's reference to `item`, and gives the caller its reference to
@@ -83,9 +83,9 @@ void kv_replace(struct kv_map *m, struct kv_item *old, struct kv_item *item);
 
 /* Removes and releases an item without updating `count`, `bytes` and `digest`. The item must not be
  * a lock candidate's key. */
-void kv_discard(struct kv_map *m, struct kv_item *item);
+void kv_remove_unaccounted(struct kv_map *m, struct kv_item *item);
 
 /* Adds a copy of `kv` to the map. Returns 0, or -RD_ECORRUPT if the key already exists. */
-int kv_restore(struct kv_map *m, const struct state_kv *kv);
+int kv_insert_copy(struct kv_map *m, const struct state_kv *kv);
 
 #endif

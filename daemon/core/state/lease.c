@@ -10,13 +10,13 @@ struct lease_item {
     struct state_lease lease;
 };
 
-static int by_id(const struct lease_item *a, const struct lease_item *b)
+static int compare_by_id(const struct lease_item *a, const struct lease_item *b)
 {
     return TREE_ORDER(a->lease.id, b->lease.id);
 }
 
 /* cppcheck-suppress unknownMacro */
-TREE_FUNCTIONS(lease_tree, lease_item, link, by_id)
+TREE_FUNCTIONS(lease_tree, lease_item, link, compare_by_id)
 TREE_CLEAR(lease_tree, lease_item, link, mem_free)
 
 void lease_set_done(struct lease_set *set)
@@ -24,7 +24,7 @@ void lease_set_done(struct lease_set *set)
     lease_tree_clear(&set->tree);
 }
 
-const struct state_lease *lease_from(const struct lease_set *set, uint64_t id)
+const struct state_lease *lease_lower_bound(const struct lease_set *set, uint64_t id)
 {
     struct lease_tree tree = set->tree; /* the search changes nothing, but takes no const */
     struct lease_item wanted = {.lease.id = id};
@@ -35,16 +35,16 @@ const struct state_lease *lease_from(const struct lease_set *set, uint64_t id)
 
 const struct state_lease *lease_find(const struct lease_set *set, uint64_t id)
 {
-    const struct state_lease *lease = lease_from(set, id);
+    const struct state_lease *lease = lease_lower_bound(set, id);
 
     return lease && lease->id == id ? lease : NULL;
 }
 
 uint64_t lease_hash(const struct state_lease *lease)
 {
-    uint64_t hash = hash64_mix(hash64_mix(LEASE_SEED, lease->id), lease->ended);
+    uint64_t hash = hash64_mix(hash64_mix(LEASE_SEED, lease->id), lease->is_revoked);
 
-    return hash64_mix(hash64_mix(hash, lease->ttl_s), lease->granted);
+    return hash64_mix(hash64_mix(hash, lease->ttl_s), lease->grant_index);
 }
 
 void lease_put(struct lease_set *set, struct state_lease lease)

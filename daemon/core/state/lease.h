@@ -21,7 +21,7 @@ uint64_t lease_hash(const struct state_lease *lease); /* returns the lease's par
 void lease_set_done(struct lease_set *set);
 const struct state_lease *lease_find(const struct lease_set *set, uint64_t id); /* NULL: none */
 /* Returns the first lease with this id or a higher one, or NULL. */
-const struct state_lease *lease_from(const struct lease_set *set, uint64_t id);
+const struct state_lease *lease_lower_bound(const struct lease_set *set, uint64_t id);
 /* Adds or replaces the lease with this id. A TTL of 0 removes it. */
 void lease_put(struct lease_set *set, struct state_lease lease);
 

@@ -7,7 +7,7 @@ static_assert(PREFIX_MAX + STATE_NAME_MAX <= STATE_SHORT_KEY_MAX, "each lock can
 
 #define PREFIX(word) {INTERNAL_PREFIX word, sizeof INTERNAL_PREFIX word - 1}
 
-static const struct prefix {
+static const struct lock_key_prefix {
     uint8_t bytes[PREFIX_MAX + 1];
     uint16_t size;
 } prefixes[] = {
@@ -16,16 +16,16 @@ static const struct prefix {
     [LOCK_KEY_RUN] = PREFIX("run-"),
 };
 
-struct span lock_key_build(enum lock_key kind, struct cursor name, struct buf *memory)
+struct key_span lock_key_build(enum lock_key_kind kind, struct cursor name, struct buf *memory)
 {
     buf_put(memory, prefixes[kind].bytes, prefixes[kind].size);
     buf_put(memory, name.data, name.left);
-    return (struct span){.key = memory->data, .key_size = (uint16_t)memory->size};
+    return (struct key_span){.key = memory->data, .key_size = (uint16_t)memory->size};
 }
 
-struct cursor lock_key_name(enum lock_key kind, const struct kv_item *item)
+struct cursor lock_key_lock_name(enum lock_key_kind kind, const struct kv_item *item)
 {
-    const struct prefix *p = &prefixes[kind];
+    const struct lock_key_prefix *p = &prefixes[kind];
 
     if (item->key_size < p->size || memcmp(item->key, p->bytes, p->size) != 0) {
         return cursor_over(NULL, 0);
@@ -33,32 +33,33 @@ struct cursor lock_key_name(enum lock_key kind, const struct kv_item *item)
     return cursor_over(item->key + p->size, item->key_size - (size_t)p->size);
 }
 
-const struct kv_item *lock_key_find(const struct state *s, enum lock_key kind, struct cursor name)
+const struct kv_item *lock_key_find(const struct state *s, enum lock_key_kind kind,
+                                    struct cursor name)
 {
     struct buf memory = BUF_INIT;
-    const struct span key = lock_key_build(kind, name, &memory);
-    const struct kv_item *item = kv_find(&s->map, key.key, key.key_size);
+    const struct key_span key = lock_key_build(kind, name, &memory);
+    const struct kv_item *item = kv_find(&s->keys, key.key, key.key_size);
 
     buf_done(&memory);
     return item;
 }
 
-struct kv_item *lock_key_next(const struct state *s, enum lock_key kind, struct kv_item *after)
+struct kv_item *lock_key_next(const struct state *s, enum lock_key_kind kind, struct kv_item *after)
 {
     uint8_t end[STATE_KEY_MAX];
-    const struct span all = span_of_prefix(prefixes[kind].bytes, prefixes[kind].size, end);
+    const struct key_span all = span_of_prefix(prefixes[kind].bytes, prefixes[kind].size, end);
 
-    return after ? kv_next_in(after, &all) : kv_first_in(&s->map, &all);
+    return after ? kv_next_in_span(after, &all) : kv_first_in_span(&s->keys, &all);
 }
 
-void lock_key_change(const struct buf *memory, uint16_t key_size, uint64_t revision,
-                     enum state_op_type type, struct state_txn *txn)
+void lock_key_add_guarded_op(const struct buf *memory, uint16_t key_size, uint64_t revision,
+                             enum state_op_type type, struct state_txn *txn)
 {
     txn->compares[txn->compares_count++] =
         (struct state_compare){.type = STATE_COMPARE_MOD_REVISION,
                                .key = memory->data,
                                .key_size = key_size,
-                               .number = revision};
+                               .operand = revision};
     txn->ops[txn->ops_count++] =
         (struct state_op){.type = type,
                           .key = memory->data,

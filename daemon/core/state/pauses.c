@@ -3,32 +3,34 @@
 
 #include "core/state/lock_keys.h"
 
-struct span pauses_span(struct cursor name, struct buf *memory)
+struct key_span pauses_key_span(struct cursor name, struct buf *memory)
 {
     return lock_key_build(LOCK_KEY_PAUSE, name, memory);
 }
 
-static struct pause decode(const struct kv_item *item, struct cursor name)
+static struct lock_pause decode_pause(const struct kv_item *item, struct cursor name)
 {
     struct cursor at = cursor_over(kv_value(item), item->value_size);
-    struct pause p = {.name = name, .revision = item->mod_revision, .member = cursor_u32(&at)};
+    struct lock_pause p = {
+        .lock_name = name, .revision = item->mod_revision, .pinned_member = cursor_u32(&at)};
 
-    p.since_ms = cursor_u64(&at);
-    p.last = cursor_u32(&at);
+    p.paused_at_ms = cursor_u64(&at);
+    p.last_holder_member = cursor_u32(&at);
     return p;
 }
 
-struct pause pauses_find(const struct state *s, struct cursor name)
+struct lock_pause pauses_find(const struct state *s, struct cursor name)
 {
     const struct kv_item *item = lock_key_find(s, LOCK_KEY_PAUSE, name);
 
-    return item ? decode(item, name) : (struct pause){.name = name};
+    return item ? decode_pause(item, name) : (struct lock_pause){.lock_name = name};
 }
 
-void pauses_each(const struct state *s, bool (*cb)(void *arg, const struct pause *p), void *arg)
+void pauses_each(const struct state *s, bool (*cb)(void *arg, const struct lock_pause *p),
+                 void *arg)
 {
     for (struct kv_item *item = NULL; (item = lock_key_next(s, LOCK_KEY_PAUSE, item));) {
-        const struct pause p = decode(item, lock_key_name(LOCK_KEY_PAUSE, item));
+        const struct lock_pause p = decode_pause(item, lock_key_lock_name(LOCK_KEY_PAUSE, item));
 
         if (!cb(arg, &p)) {
             return;
@@ -36,13 +38,13 @@ void pauses_each(const struct state *s, bool (*cb)(void *arg, const struct pause
     }
 }
 
-void pauses_change(const struct pause *p, enum state_op_type type, struct buf *memory,
-                   struct state_txn *txn)
+void pauses_add_change_to_txn(const struct lock_pause *p, enum state_op_type type,
+                              struct buf *memory, struct state_txn *txn)
 {
-    const uint16_t key_size = pauses_span(p->name, memory).key_size;
+    const uint16_t key_size = pauses_key_span(p->lock_name, memory).key_size;
 
-    buf_put_u32(memory, p->member);
-    buf_put_u64(memory, p->since_ms);
-    buf_put_u32(memory, p->last);
-    lock_key_change(memory, key_size, p->revision, type, txn);
+    buf_put_u32(memory, p->pinned_member);
+    buf_put_u64(memory, p->paused_at_ms);
+    buf_put_u32(memory, p->last_holder_member);
+    lock_key_add_guarded_op(memory, key_size, p->revision, type, txn);
 }

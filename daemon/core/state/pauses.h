@@ -9,30 +9,32 @@
 
 #include "core/state/state.h"
 
-struct pause {
-    struct cursor name;
-    uint64_t revision; /* of the key; 0: the lock is not paused */
-    uint32_t member;   /* the only member that may hold the lock; 0 if the lock stays free */
-    uint32_t last;     /* if the lock stays free, the member of its last holder; 0 if not known */
-    uint64_t since_ms; /* wall clock */
+struct lock_pause {
+    struct cursor lock_name;
+    uint64_t revision;      /* of the key; 0: the lock is not paused */
+    uint32_t pinned_member; /* the only member that may hold the lock; 0 if the lock stays free */
+    uint32_t
+        last_holder_member; /* if the lock stays free, the member of its last holder; 0 if not known */
+    uint64_t paused_at_ms; /* wall clock */
 };
 
-struct pause pauses_find(const struct state *s, struct cursor name);
+struct lock_pause pauses_find(const struct state *s, struct cursor name);
 /* Calls `cb` for each paused lock in the order of the names, until `cb` returns false. */
-void pauses_each(const struct state *s, bool (*cb)(void *arg, const struct pause *p), void *arg);
+void pauses_each(const struct state *s, bool (*cb)(void *arg, const struct lock_pause *p),
+                 void *arg);
 
 /* Returns true if the pause keeps the candidates on this member out of the lock's queue. */
-static inline bool pause_excludes(const struct pause *p, uint32_t member)
+static inline bool pause_excludes_member(const struct lock_pause *p, uint32_t member)
 {
-    return p->revision && (!p->member || p->member != member);
+    return p->revision && (!p->pinned_member || p->pinned_member != member);
 }
 
 /* Returns the key of a lock's pause record as a span, for a watch. The span borrows from `memory`,
  * which must be empty. */
-struct span pauses_span(struct cursor name, struct buf *memory);
+struct key_span pauses_key_span(struct cursor name, struct buf *memory);
 /* Adds the put or the delete of the pause record to `txn`, with a compare that the key still has
  * `p->revision`. The transaction borrows from `memory`, which must be empty. */
-void pauses_change(const struct pause *p, enum state_op_type type, struct buf *memory,
-                   struct state_txn *txn);
+void pauses_add_change_to_txn(const struct lock_pause *p, enum state_op_type type,
+                              struct buf *memory, struct state_txn *txn);
 
 #endif

@@ -5,11 +5,11 @@
 
 void permit_encode(const struct permit *p, struct buf *out)
 {
-    buf_printf(out, "member=%" PRIu32 " store=%s since_ms=%" PRIu64, p->member, p->store,
-               p->since_ms);
+    buf_printf(out, "member=%" PRIu32 " store=%s since_ms=%" PRIu64, p->member, p->store_id,
+               p->granted_at_ms);
 }
 
-static bool take_text(struct cursor *c, const char *text)
+static bool consume_literal(struct cursor *c, const char *text)
 {
     const size_t size = strlen(text);
 
@@ -20,7 +20,7 @@ static bool take_text(struct cursor *c, const char *text)
     return true;
 }
 
-static bool take_number(struct cursor *c, uint64_t most, uint64_t *out)
+static bool parse_decimal(struct cursor *c, uint64_t most, uint64_t *out)
 {
     const size_t before = c->left;
 
@@ -30,7 +30,7 @@ static bool take_number(struct cursor *c, uint64_t most, uint64_t *out)
     return c->left < before && *out <= most;
 }
 
-static bool take_store(struct cursor *c, char store[UUID_TEXT_SIZE])
+static bool parse_store_id(struct cursor *c, char store[UUID_TEXT_SIZE])
 {
     size_t size = 0;
 
@@ -45,13 +45,14 @@ bool permit_decode(const void *value, size_t size, struct permit *out)
 {
     struct cursor c = cursor_over(value, size);
     uint64_t member = 0;
-    const bool is_whole = take_text(&c, "member=") && take_number(&c, UINT32_MAX, &member) &&
-                          take_text(&c, " store=") && take_store(&c, out->store) &&
-                          take_text(&c, " since_ms=") &&
-                          take_number(&c, UINT64_C(1) << 52U, &out->since_ms);
+    const bool is_whole = consume_literal(&c, "member=") &&
+                          parse_decimal(&c, UINT32_MAX, &member) &&
+                          consume_literal(&c, " store=") && parse_store_id(&c, out->store_id) &&
+                          consume_literal(&c, " since_ms=") &&
+                          parse_decimal(&c, UINT64_C(1) << 52U, &out->granted_at_ms);
 
     out->member = (uint32_t)member;
-    return is_whole && (c.left == 0 || take_text(&c, " "));
+    return is_whole && (c.left == 0 || consume_literal(&c, " "));
 }
 
 bool permit_find(const struct state *s, struct permit *out)
@@ -64,25 +65,25 @@ bool permit_find(const struct state *s, struct permit *out)
 
 bool permit_is_for_member(const struct permit *p, uint64_t member, const char *store)
 {
-    return p->member == member && (!store || strcmp(p->store, store) == 0);
+    return p->member == member && (!store || strcmp(p->store_id, store) == 0);
 }
 
 uint64_t permit_age_ms(const struct permit *p, uint64_t now_ms)
 {
-    return now_ms > p->since_ms ? now_ms - p->since_ms : 0;
+    return now_ms > p->granted_at_ms ? now_ms - p->granted_at_ms : 0;
 }
 
-uint32_t permit_split_span(const struct span *span, struct span parts[2])
+uint32_t permit_exclude_from_span(const struct key_span *span, struct key_span parts[2])
 {
     static const uint8_t key[] = PERMIT_KEY; /* with its NUL, it is the next key */
     const uint16_t size = sizeof key - 1;
 
-    if (!span_has(span, key, size) || key_compare(span->key, span->key_size, key, size) == 0) {
+    if (!span_has_key(span, key, size) || key_compare(span->key, span->key_size, key, size) == 0) {
         return 0;
     }
-    parts[0] = (struct span){span->key, key, span->key_size, size};
-    parts[1] = (struct span){key, span->end, sizeof key, span->end_size};
-    return span_has(span, key, sizeof key) ? 2 : 1;
+    parts[0] = (struct key_span){span->key, key, span->key_size, size};
+    parts[1] = (struct key_span){key, span->end, sizeof key, span->end_size};
+    return span_has_key(span, key, sizeof key) ? 2 : 1;
 }
 
 void permit_drop(struct state *s, struct state_rows *rows)

@@ -15,8 +15,8 @@
 
 struct permit {
     uint32_t member;
-    char store[UUID_TEXT_SIZE]; /* distinguishes the member from another with the same id */
-    uint64_t since_ms;          /* by the wall clock of its host */
+    char store_id[UUID_TEXT_SIZE]; /* distinguishes the member from another with the same id */
+    uint64_t granted_at_ms;        /* by the wall clock of its host */
 };
 
 void permit_encode(const struct permit *p, struct buf *out);
@@ -33,7 +33,7 @@ uint64_t permit_age_ms(const struct permit *p, uint64_t now_ms);
 /* Splits a span into its parts below and above the permit key, so that deleting a range spares the
  * permit. Returns the number of parts, or 0 if the span needs no split. A span that begins with the
  * permit key means to include it, and is not split. */
-uint32_t permit_split_span(const struct span *span, struct span parts[2]);
+uint32_t permit_exclude_from_span(const struct key_span *span, struct key_span parts[2]);
 
 /* Deletes the permit without a log entry, for `restore` and `recover`. `rows` may be NULL. */
 void permit_drop(struct state *s, struct state_rows *rows);

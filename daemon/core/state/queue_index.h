@@ -19,11 +19,11 @@ struct queue_index { /* all zeros: empty */
 };
 
 struct queue_index_head { /* all zeros if there is no such queue */
-    const struct kv_item *first;
+    const struct kv_item *first_candidate;
     uint64_t length;
 };
 
-/* state_candidate_prefix() of the item; 0 for NULL */
+/* state_candidate_prefix_size() of the item; 0 for NULL */
 uint16_t candidate_prefix_size(const struct kv_item *item);
 
 void queue_index_done(struct queue_index *set);
@@ -34,8 +34,8 @@ void queue_index_remove(struct queue_index *set, const struct kv_item *item);
 
 /* Returns the first candidate and the length of the queue with this name or, if there is none, with
  * the next higher name. */
-struct queue_index_head queue_index_from(const struct queue_index *set, const void *name,
-                                         size_t name_size);
+struct queue_index_head queue_index_lower_bound(const struct queue_index *set, const void *name,
+                                                size_t name_size);
 /* Returns the candidate directly before (`is_ahead`) or after `item` in its queue, or NULL if there
  * is none. `item` has to be in the set. */
 const struct kv_item *queue_index_neighbour(const struct queue_index *set,

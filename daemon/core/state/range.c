@@ -16,15 +16,16 @@ enum { PREFETCH_AHEAD = 8 }; /* changes to prefetch, because their keys are scat
  * them count as one examined key. Returns 0 or -RD_ETOO_LARGE. */
 static int count_skipped_keys(struct txn_run *r, uint32_t keys)
 {
-    uint32_t all = r->passed + (r->is_entry ? 0 : keys);
+    uint32_t all = r->keys_skipped + (r->is_log_entry ? 0 : keys);
 
-    r->passed = all % STATE_EXAMINED_PASSED;
-    return run_examine(r, all / STATE_EXAMINED_PASSED);
+    r->keys_skipped = all % STATE_EXAMINED_PASSED;
+    return run_count_examined_keys(r, all / STATE_EXAMINED_PASSED);
 }
 
 /* ---- Order ---- */
 
-static bool is_before(const struct state_op *op, const struct kv_item *a, const struct kv_item *b)
+static bool sorts_before(const struct state_op *op, const struct kv_item *a,
+                         const struct kv_item *b)
 {
     const int orders[] = {
         [STATE_BY_KEY] = 0,
@@ -42,12 +43,12 @@ static bool is_before(const struct state_op *op, const struct kv_item *a, const 
 }
 
 /* Sifts `key` down from the index `at`, in a heap whose root is the key that sorts last. */
-static void sift(const struct state_op *op, struct answer_key *heap, uint32_t count, uint32_t at,
-                 struct answer_key key)
+static void heap_sift_down(const struct state_op *op, struct answer_key *heap, uint32_t count,
+                           uint32_t at, struct answer_key key)
 {
     for (uint32_t child = 2 * at + 1; child < count; at = child, child = 2 * at + 1) {
-        child += child + 1 < count && is_before(op, heap[child].item, heap[child + 1].item);
-        if (!is_before(op, key.item, heap[child].item)) {
+        child += child + 1 < count && sorts_before(op, heap[child].item, heap[child + 1].item);
+        if (!sorts_before(op, key.item, heap[child].item)) {
             break;
         }
         heap[at] = heap[child];
@@ -58,20 +59,20 @@ static void sift(const struct state_op *op, struct answer_key *heap, uint32_t co
 /* Moves the `wanted` keys that sort first to the front, in order. This takes O(count log wanted),
  * and allocates nothing, unlike qsort(). Returns 0, or -RD_ETOO_LARGE if too many keys were
  * examined. */
-static int sort_first(struct txn_run *r, const struct state_op *op, struct answer_key *keys,
-                      uint32_t count, uint32_t wanted)
+static int sort_first_n_keys(struct txn_run *r, const struct state_op *op, struct answer_key *keys,
+                             uint32_t count, uint32_t wanted)
 {
     int code = 0;
 
     for (uint32_t i = wanted / 2; i-- > 0;) {
-        sift(op, keys, wanted, i, keys[i]);
+        heap_sift_down(op, keys, wanted, i, keys[i]);
     }
     for (uint32_t i = count; code == 0 && i-- > 1;) {
         const struct answer_key key = keys[i];
 
-        if (is_before(op, key.item, keys[0].item)) {
+        if (sorts_before(op, key.item, keys[0].item)) {
             keys[i] = keys[0];
-            sift(op, keys, min_u32(i, wanted), 0, key);
+            heap_sift_down(op, keys, min_u32(i, wanted), 0, key);
             code = count_skipped_keys(
                 r, i < wanted ? 0 : STATE_EXAMINED_PASSED - 1); /* the rest of its cost */
         }
@@ -81,12 +82,12 @@ static int sort_first(struct txn_run *r, const struct state_op *op, struct answe
 
 /* ---- Finding the keys ---- */
 
-static bool is_within(uint64_t value, uint64_t min, uint64_t max)
+static bool is_within_bounds(uint64_t value, uint64_t min, uint64_t max)
 {
     return value >= min && (max == 0 || value <= max);
 }
 
-static uint32_t keys_found(const struct txn_run *r)
+static uint32_t found_key_count(const struct txn_run *r)
 {
     return r->answer ? r->answer->keys_count : 0;
 }
@@ -94,85 +95,89 @@ static uint32_t keys_found(const struct txn_run *r)
 static bool is_within_limit(const struct txn_run *r, const struct state_op *op,
                             const struct answer_step *step)
 {
-    return is_within(keys_found(r) - step->first, 0, op->query.limit);
+    return is_within_bounds(found_key_count(r) - step->first_key_index, 0, op->query.limit);
 }
 
-static int consider_item(struct txn_run *r, const struct state_op *op, struct kv_item *item,
-                         const struct answer_step *step, uint64_t cost_in_entry)
+static int add_item_if_matching(struct txn_run *r, const struct state_op *op, struct kv_item *item,
+                                const struct answer_step *step, uint64_t cost_in_entry)
 {
-    const struct state_query *q = &op->query;
+    const struct state_range_query *q = &op->query;
     uint32_t sorted_bytes = q->sort == STATE_BY_VALUE ? item->value_size : 0;
     bool is_chosen = false;
 
-    if (!(op->flags & STATE_COUNT_ONLY) && is_within(item->mod_revision, 0, q->revision) &&
-        is_within(item->mod_revision, q->mod_min, q->mod_max) &&
-        is_within(item->create_revision, q->create_min, q->create_max)) {
+    if (!(op->flags & STATE_COUNT_ONLY) && is_within_bounds(item->mod_revision, 0, q->revision) &&
+        is_within_bounds(item->mod_revision, q->min_mod_revision, q->max_mod_revision) &&
+        is_within_bounds(item->create_revision, q->min_create_revision, q->max_create_revision)) {
         answer_add_key(r->answer, item);
         is_chosen = is_within_limit(r, op, step);
     }
-    uint64_t cost = r->is_entry ? cost_in_entry : is_chosen;
-    int code = run_examine(r, cost + sorted_bytes / STATE_EXAMINED_BYTES);
+    uint64_t cost = r->is_log_entry ? cost_in_entry : is_chosen;
+    int code = run_count_examined_keys(r, cost + sorted_bytes / STATE_EXAMINED_BYTES);
 
     return code ? code : count_skipped_keys(r, !is_chosen);
 }
 
 /* For a read at an earlier revision: offers the version that this later change has replaced to the
  * result, and undoes the change's effect on `step->count`. */
-static int consider_replaced(struct txn_run *r, const struct state_op *op, const struct span *page,
-                             const struct change *change, struct answer_step *step)
+static int add_old_version_if_matching(struct txn_run *r, const struct state_op *op,
+                                       const struct key_span *page, const struct change *change,
+                                       struct answer_step *step)
 {
-    const struct kv_item *item = change_key(change);
+    const struct kv_item *item = change_key_item(change);
 
-    if (!span_has(&SPAN_OF(op), item->key, item->key_size)) {
+    if (!span_has_key(&SPAN_OF(op), item->key, item->key_size)) {
         return 0;
     }
     if (!kv_is_internal(item)) {
-        step->count = step->count + (change->before != NULL) - (change->after != NULL);
+        step->matched_count =
+            step->matched_count + (change->before != NULL) - (change->after != NULL);
     }
-    bool existed = change->before && span_has(page, item->key, item->key_size) &&
+    bool existed = change->before && span_has_key(page, item->key, item->key_size) &&
                    change->before->mod_revision <= op->query.revision;
 
-    return existed ? consider_item(r, op, change->before, step, 1) : 0;
+    return existed ? add_item_if_matching(r, op, change->before, step, 1) : 0;
 }
 
 /* For a read at an earlier revision: finds the versions that later changes have replaced, in the
  * history or in this transaction. Returns 0, -RD_EFUTURE, -RD_ECOMPACTED or -RD_ETOO_LARGE. */
-static int find_replaced(struct txn_run *r, const struct state_op *op, const struct span *page,
-                         struct answer_step *step)
+static int find_old_versions(struct txn_run *r, const struct state_op *op,
+                             const struct key_span *page, struct answer_step *step)
 {
     const struct state *s = r->state;
     const struct history *h = s->history;
-    uint64_t oldest = r->is_entry || s->level < 2 ? s->revision : h->oldest;
+    uint64_t oldest = r->is_log_entry || s->feature_level < 2 ? s->revision : h->oldest_revision;
 
     if (op->query.revision > s->revision) {
-        return run_refuse(r, -RD_EFUTURE, s->revision);
+        return run_refuse_txn(r, -RD_EFUTURE, s->revision);
     }
     if (op->query.revision < oldest) {
-        return run_refuse(r, -RD_ECOMPACTED, oldest);
+        return run_refuse_txn(r, -RD_ECOMPACTED, oldest);
     }
-    uint64_t later = history_seek(h, op->query.revision + 1);
-    int code = run_examine(r, (h->end - later + r->changes_count) / STATE_EXAMINED_CHANGES);
+    uint64_t later = history_seek_revision(h, op->query.revision + 1);
+    int code = run_count_examined_keys(r, (h->end_change - later + r->changes_count) /
+                                              STATE_EXAMINED_CHANGES);
 
-    for (uint64_t i = later; code == 0 && i < h->end; i++) {
-        if (h->end - i > PREFETCH_AHEAD) {
-            __builtin_prefetch(change_key(history_at(h, i + PREFETCH_AHEAD))->key);
+    for (uint64_t i = later; code == 0 && i < h->end_change; i++) {
+        if (h->end_change - i > PREFETCH_AHEAD) {
+            __builtin_prefetch(change_key_item(history_change_at(h, i + PREFETCH_AHEAD))->key);
         }
-        code = consider_replaced(r, op, page, history_at(h, i), step);
+        code = add_old_version_if_matching(r, op, page, history_change_at(h, i), step);
     }
     for (uint32_t i = 0; code == 0 && i < r->changes_count; i++) {
-        code = consider_replaced(r, op, page, &r->changes[i], step);
+        code = add_old_version_if_matching(r, op, page, &r->changes[i], step);
     }
     return code;
 }
 
-static bool has_filters(const struct state_query *q)
+static bool has_filters(const struct state_range_query *q)
 {
-    return q->mod_min | q->mod_max | q->create_min | q->create_max;
+    return q->min_mod_revision | q->max_mod_revision | q->min_create_revision |
+           q->max_create_revision;
 }
 
 static bool wants_only_oldest(const struct state_op *op)
 {
-    const struct state_query *q = &op->query;
+    const struct state_range_query *q = &op->query;
 
     return q->sort == STATE_BY_CREATE && !(op->flags & STATE_DESCENDING) && q->limit == 1 &&
            !has_filters(q);
@@ -181,86 +186,89 @@ static bool wants_only_oldest(const struct state_op *op)
 /* Returns the part of the span that has all keys which a limited read at an earlier revision may
  * return. It ends after one key more than the limit, counting the keys that existed then and still
  * do. */
-static struct span page_of(const struct txn_run *r, const struct state_op *op)
+static struct key_span narrow_span_to_limit(const struct txn_run *r, const struct state_op *op)
 {
-    const struct state_query *q = &op->query;
-    struct span page = SPAN_OF(op);
+    const struct state_range_query *q = &op->query;
+    struct key_span page = SPAN_OF(op);
     uint64_t existed = 0;
 
-    if (r->is_entry || !q->limit || q->limit > STATE_EXAMINED_MAX || q->sort != STATE_BY_KEY ||
+    if (r->is_log_entry || !q->limit || q->limit > STATE_EXAMINED_MAX || q->sort != STATE_BY_KEY ||
         op->flags || has_filters(q) || !q->revision || q->revision >= r->state->revision) {
         return page;
     }
-    struct kv_item *item = kv_first_in(&r->state->map, &page);
+    struct kv_item *item = kv_first_in_span(&r->state->keys, &page);
 
-    for (; item && existed <= q->limit; item = kv_next_in(item, &page)) {
+    for (; item && existed <= q->limit; item = kv_next_in_span(item, &page)) {
         existed += item->create_revision <= q->revision && !kv_is_internal(item);
     }
-    return item ? (struct span){page.key, item->key, page.key_size, item->key_size} : page;
+    return item ? (struct key_span){page.key, item->key, page.key_size, item->key_size} : page;
 }
 
 /* Adds the matching keys of the current map to the answer. When sorting by key, it stops one key
  * beyond the limit, which shows that there are more. */
-static int find_present(struct txn_run *r, const struct state_op *op, const struct span *page,
-                        const struct answer_step *step)
+static int find_current_keys(struct txn_run *r, const struct state_op *op,
+                             const struct key_span *page, const struct answer_step *step)
 {
-    const struct kv_map *map = &r->state->map;
+    const struct kv_map *map = &r->state->keys;
     bool is_by_key = op->query.sort == STATE_BY_KEY;
     bool is_backwards = is_by_key && op->flags & STATE_DESCENDING;
-    uint32_t first = keys_found(r);
+    uint32_t first = found_key_count(r);
     int code = 0;
 
     if (op->query.sort != STATE_BY_VALUE && (!r->answer || op->flags & STATE_COUNT_ONLY)) {
         return 0;
     }
-    struct kv_item *oldest = wants_only_oldest(op) ? kv_oldest_in(map, page) : NULL;
+    struct kv_item *oldest = wants_only_oldest(op) ? kv_oldest_in_span(map, page) : NULL;
 
     if (oldest &&
-        !kv_is_internal(oldest)) { /* if it has changed since, find_replaced() has found it */
-        return consider_item(r, op, oldest, step, 0);
+        !kv_is_internal(oldest)) { /* if it has changed since, find_old_versions() has found it */
+        return add_item_if_matching(r, op, oldest, step, 0);
     }
-    for (struct kv_item *item = is_backwards ? kv_last_in(map, page) : kv_first_in(map, page);
-         item && code == 0 && (!is_by_key || is_within(keys_found(r) - first, 0, op->query.limit));
-         item = is_backwards ? kv_previous_in(item, page) : kv_next_in(item, page)) {
-        code = consider_item(r, op, item, step, 0);
+    for (struct kv_item *item = is_backwards ? kv_last_in_span(map, page)
+                                             : kv_first_in_span(map, page);
+         item && code == 0 &&
+         (!is_by_key || is_within_bounds(found_key_count(r) - first, 0, op->query.limit));
+         item = is_backwards ? kv_previous_in_span(item, page) : kv_next_in_span(item, page)) {
+        code = add_item_if_matching(r, op, item, step, 0);
     }
     return code;
 }
 
 /* Reads a single key at the current revision. This is the most frequent read, and needs only one
  * search. */
-static int find_one(struct txn_run *r, const struct state_op *op, struct answer_step *step)
+static int find_single_key(struct txn_run *r, const struct state_op *op, struct answer_step *step)
 {
-    struct kv_item *item = kv_find(&r->state->map, op->key, op->key_size);
+    struct kv_item *item = kv_find(&r->state->keys, op->key, op->key_size);
 
-    step->count = item && !kv_is_internal(item);
-    return item ? consider_item(r, op, item, step, 0) : 0;
+    step->matched_count = item && !kv_is_internal(item);
+    return item ? add_item_if_matching(r, op, item, step, 0) : 0;
 }
 
-int range_run(struct txn_run *r, const struct state_op *op, struct answer_step *step)
+int run_range_read(struct txn_run *r, const struct state_op *op, struct answer_step *step)
 {
-    uint32_t first = step->first = keys_found(r);
+    uint32_t first = step->first_key_index = found_key_count(r);
 
-    if (!r->is_entry && !op->end_size && !op->query.revision) {
-        return find_one(r, op, step);
+    if (!r->is_log_entry && !op->end_size && !op->query.revision) {
+        return find_single_key(r, op, step);
     }
-    uint64_t present = kv_count_in(&r->state->map, &SPAN_OF(op));
+    uint64_t present = kv_count_in_span(&r->state->keys, &SPAN_OF(op));
 
-    step->count = present - kv_count_internal(&r->state->map, &SPAN_OF(op));
-    const struct span page = page_of(r, op);
-    int code = op->query.revision ? find_replaced(r, op, &page, step) : 0;
-    bool is_sorted = keys_found(r) == first && op->query.sort == STATE_BY_KEY;
+    step->matched_count = present - kv_count_internal(&r->state->keys, &SPAN_OF(op));
+    const struct key_span page = narrow_span_to_limit(r, op);
+    int code = op->query.revision ? find_old_versions(r, op, &page, step) : 0;
+    bool is_sorted = found_key_count(r) == first && op->query.sort == STATE_BY_KEY;
 
-    code = code ? code : run_examine(r, r->is_entry ? present : 0);
-    code = code ? code : find_present(r, op, &page, step);
-    if (code || keys_found(r) == first) {
+    code = code ? code : run_count_examined_keys(r, r->is_log_entry ? present : 0);
+    code = code ? code : find_current_keys(r, op, &page, step);
+    if (code || found_key_count(r) == first) {
         return code;
     }
-    uint32_t count = keys_found(r) - first;
-    uint32_t wanted = is_within(count, 0, op->query.limit) ? count : (uint32_t)op->query.limit;
+    uint32_t count = found_key_count(r) - first;
+    uint32_t wanted =
+        is_within_bounds(count, 0, op->query.limit) ? count : (uint32_t)op->query.limit;
 
-    step->more = wanted < (wants_only_oldest(op) ? step->count : count);
-    code = is_sorted ? 0 : sort_first(r, op, r->answer->keys + first, count, wanted);
-    answer_keep_keys(r->answer, first + wanted);
+    step->has_more_keys = wanted < (wants_only_oldest(op) ? step->matched_count : count);
+    code = is_sorted ? 0 : sort_first_n_keys(r, op, r->answer->keys + first, count, wanted);
+    answer_truncate_keys(r->answer, first + wanted);
     return code;
 }

@@ -18,17 +18,18 @@ enum {
     REMAINS_CHANGES_MAX = 128, /* of one revision */
 };
 
-struct remains {
+struct kept_revisions {
     struct change *changes; /* oldest first */
     uint32_t count, capacity;
 };
 
-void remains_done(struct remains *r);
-void remains_cut(struct remains *r, uint64_t revision); /* drops this revision and all later ones */
+void remains_done(struct kept_revisions *r);
+void remains_drop_from_revision(struct kept_revisions *r,
+                                uint64_t revision); /* drops this revision and all later ones */
 /* takes over the change's references */
-void remains_add(struct remains *r, const struct change *change);
+void remains_add_change(struct kept_revisions *r, const struct change *change);
 /* Returns the index in `r->changes` of the first change with this revision or a later one, or
  * `r->count` if there is none. */
-uint32_t remains_seek(const struct remains *r, uint64_t revision);
+uint32_t remains_seek_revision(const struct kept_revisions *r, uint64_t revision);
 
 #endif

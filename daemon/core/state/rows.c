@@ -18,7 +18,7 @@ static struct state_row *row_add(struct state_rows *rows)
 {
     rows->rows = mem_grow(rows->rows, rows->count, &rows->capacity, sizeof *rows->rows);
     struct state_row *row = &rows->rows[rows->count++];
-    *row = (struct state_row){.key_at = rows->bytes.size};
+    *row = (struct state_row){.key_offset = rows->bytes.size};
     return row;
 }
 
@@ -28,11 +28,11 @@ static void row_copy(struct state_rows *to, const struct state_rows *from, uint3
     struct state_row *row = row_add(to);
 
     *row = *old;
-    row->key_at = to->bytes.size;
-    buf_put(&to->bytes, from->bytes.data + old->key_at, old->key_size);
-    row->value_at = to->bytes.size;
+    row->key_offset = to->bytes.size;
+    buf_put(&to->bytes, from->bytes.data + old->key_offset, old->key_size);
+    row->value_offset = to->bytes.size;
     if (!old->deleted) {
-        buf_put(&to->bytes, from->bytes.data + old->value_at, old->value_size);
+        buf_put(&to->bytes, from->bytes.data + old->value_offset, old->value_size);
     }
 }
 
@@ -43,7 +43,7 @@ void state_rows_put(struct state_rows *rows, const void *key, size_t key_size, c
 
     row->key_size = key_size;
     buf_put(&rows->bytes, key, key_size);
-    row->value_at = rows->bytes.size;
+    row->value_offset = rows->bytes.size;
     row->value_size = value_size;
     buf_put(&rows->bytes, value, value_size);
 }
@@ -55,17 +55,18 @@ void state_rows_append(struct state_rows *rows, const struct state_rows *later)
     }
 }
 
-static struct cursor key_of(const void *list, uint32_t number)
+static struct cursor row_key_at(const void *list, uint32_t number)
 {
     const struct state_rows *rows = list;
 
-    return cursor_over(rows->bytes.data + rows->rows[number].key_at, rows->rows[number].key_size);
+    return cursor_over(rows->bytes.data + rows->rows[number].key_offset,
+                       rows->rows[number].key_size);
 }
 
-void state_rows_compact(struct state_rows *rows)
+void state_rows_deduplicate(struct state_rows *rows)
 {
     struct state_rows kept = {0};
-    bool *is_latest = latest_find(rows, rows->count, key_of);
+    bool *is_latest = latest_flag_last_per_key(rows, rows->count, row_key_at);
 
     for (uint32_t i = 0; i < rows->count; i++) {
         if (is_latest[i]) {
@@ -93,8 +94,8 @@ static struct state_row *row_begin(struct state_rows *rows, enum row_kind kind, 
 
     buf_put_u8(&rows->bytes, (uint8_t)kind);
     buf_put(&rows->bytes, key, key_size);
-    row->key_size = rows->bytes.size - row->key_at;
-    row->value_at = rows->bytes.size;
+    row->key_size = rows->bytes.size - row->key_offset;
+    row->value_offset = rows->bytes.size;
     return row;
 }
 
@@ -111,7 +112,7 @@ void rows_put_key(struct state_rows *rows, const struct kv_item *item)
         buf_put_u64(b, item->lease);
     }
     buf_put(b, kv_value(item), item->value_size);
-    row->value_size = b->size - row->value_at;
+    row->value_size = b->size - row->value_offset;
 }
 
 void rows_delete_key(struct state_rows *rows, const void *key, uint16_t key_size)
@@ -133,13 +134,13 @@ void rows_set_lease(struct state_rows *rows, const struct state_lease *lease)
 
     row->deleted = lease->ttl_s == 0;
     buf_put_u8(b, ROW_FORMAT);
-    buf_put_u8(b, lease->ended);
+    buf_put_u8(b, lease->is_revoked);
     buf_put_u64(b, lease->ttl_s);
-    buf_put_u64(b, lease->granted);
-    row->value_size = b->size - row->value_at;
+    buf_put_u64(b, lease->grant_index);
+    row->value_size = b->size - row->value_offset;
 }
 
-void rows_set_deleted(struct state_rows *rows, const struct kv_map *names, bool put)
+void rows_update_tombstones(struct state_rows *rows, const struct kv_map *names, bool put)
 {
     for (struct kv_item *item = kv_lower_bound(names, NULL, 0); item; item = kv_next(item)) {
         struct state_row *row = row_begin(rows, ROW_DELETED, item->key, item->key_size);
@@ -170,8 +171,8 @@ static struct state_row *row_begin_request(struct state_rows *rows, uint32_t nod
     buf_put_u8(b, ROW_REQUEST);
     put_big_endian(b, node, 4);
     put_big_endian(b, slot, 2);
-    row->key_size = b->size - row->key_at;
-    row->value_at = b->size;
+    row->key_size = b->size - row->key_offset;
+    row->value_offset = b->size;
     return row;
 }
 
@@ -182,11 +183,11 @@ void rows_delete_requests(struct state_rows *rows, uint32_t node)
     }
 }
 
-void rows_put_request(struct state_rows *rows, const struct request_id *id, uint64_t floor,
-                      const struct state_result *result)
+void rows_put_request_result(struct state_rows *rows, const struct request_id *id, uint64_t floor,
+                             const struct state_result *result)
 {
     struct buf *b = &rows->bytes;
-    struct state_row *row = row_begin_request(rows, id->node, request_slot(id->seq));
+    struct state_row *row = row_begin_request(rows, id->origin_node, request_slot(id->seq));
 
     buf_put_u8(b, ROW_FORMAT);
     buf_put_u8(b, result->succeeded);
@@ -199,12 +200,12 @@ void rows_put_request(struct state_rows *rows, const struct request_id *id, uint
     buf_put_u64(b, result->index);
     buf_put_u64(b, result->term);
     buf_put_u64(b, result->actual);
-    row->value_size = b->size - row->value_at;
+    row->value_size = b->size - row->value_offset;
 }
 
 /* ---- Reading ---- */
 
-static bool take_key(enum row_kind kind, const void *key, size_t key_size, struct state_kv *kv)
+static bool parse_row_key(enum row_kind kind, const void *key, size_t key_size, struct state_kv *kv)
 {
     struct cursor k = cursor_over(key, key_size);
     bool fits = cursor_u8(&k) == kind && k.left > 0 && k.left <= STATE_KEY_MAX;
@@ -213,12 +214,12 @@ static bool take_key(enum row_kind kind, const void *key, size_t key_size, struc
     return fits;
 }
 
-static bool is_one_byte(const void *data, size_t size, uint8_t byte)
+static bool equals_single_byte(const void *data, size_t size, uint8_t byte)
 {
     return size == 1 && *(const uint8_t *)data == byte;
 }
 
-static bool is_lease_id(uint64_t id)
+static bool is_valid_lease_id(uint64_t id)
 {
     return id > 0 && id <= STATE_LEASE_ID_MAX;
 }
@@ -229,7 +230,7 @@ int rows_parse_key(const void *key, size_t key_size, const void *value, size_t v
     struct cursor v = cursor_over(value, value_size);
     struct state_kv kv;
 
-    if (!take_key(ROW_KEY, key, key_size, &kv)) {
+    if (!parse_row_key(ROW_KEY, key, key_size, &kv)) {
         return -RD_ECORRUPT;
     }
     uint8_t format = cursor_u8(&v);
@@ -237,7 +238,8 @@ int rows_parse_key(const void *key, size_t key_size, const void *value, size_t v
     kv.mod_revision = cursor_u64(&v);
     kv.version = cursor_u64(&v);
     kv.lease = format == ROW_FORMAT_LEASED ? cursor_u64(&v) : 0;
-    if (v.bad || (format != ROW_FORMAT && !is_lease_id(kv.lease)) || v.left > STATE_VALUE_MAX) {
+    if (v.has_overrun || (format != ROW_FORMAT && !is_valid_lease_id(kv.lease)) ||
+        v.left > STATE_VALUE_MAX) {
         return -RD_ECORRUPT;
     }
     kv.value = v.data;
@@ -246,12 +248,12 @@ int rows_parse_key(const void *key, size_t key_size, const void *value, size_t v
     return 0;
 }
 
-int rows_parse_deleted(const void *key, size_t key_size, const void *value, size_t value_size,
-                       struct state_kv *out)
+int rows_parse_tombstone(const void *key, size_t key_size, const void *value, size_t value_size,
+                         struct state_kv *out)
 {
-    bool fits = take_key(ROW_DELETED, key, key_size, out);
+    bool fits = parse_row_key(ROW_DELETED, key, key_size, out);
 
-    return fits && is_one_byte(value, value_size, ROW_FORMAT) ? 0 : -RD_ECORRUPT;
+    return fits && equals_single_byte(value, value_size, ROW_FORMAT) ? 0 : -RD_ECORRUPT;
 }
 
 int rows_parse_level(const void *key, size_t key_size, const void *value, size_t value_size,
@@ -259,14 +261,14 @@ int rows_parse_level(const void *key, size_t key_size, const void *value, size_t
 {
     const unsigned found = value_size == 1 ? *(const uint8_t *)value : 0;
 
-    if (!is_one_byte(key, key_size, ROW_LEVEL) || found < 2 || found > STATE_LEVEL_MAX) {
+    if (!equals_single_byte(key, key_size, ROW_LEVEL) || found < 2 || found > STATE_LEVEL_MAX) {
         return -RD_ECORRUPT;
     }
     *level = found;
     return 0;
 }
 
-static uint32_t take_big_endian(struct cursor *c, unsigned bytes)
+static uint32_t read_big_endian(struct cursor *c, unsigned bytes)
 {
     uint32_t v = 0;
 
@@ -283,13 +285,14 @@ int rows_parse_lease(const void *key, size_t key_size, const void *value, size_t
     uint8_t kind = cursor_u8(&k);
     uint8_t format = cursor_u8(&v);
     uint8_t ended = cursor_u8(&v);
-    struct state_lease lease = {.id = (uint64_t)take_big_endian(&k, 4) << 32, .ended = ended};
+    struct state_lease lease = {.id = (uint64_t)read_big_endian(&k, 4) << 32, .is_revoked = ended};
 
-    lease.id |= take_big_endian(&k, 4);
+    lease.id |= read_big_endian(&k, 4);
     lease.ttl_s = cursor_u64(&v);
-    lease.granted = cursor_u64(&v);
-    if (k.bad || k.left > 0 || v.bad || v.left > 0 || kind != ROW_LEASE || format != ROW_FORMAT ||
-        ended > 1 || !is_lease_id(lease.id) || lease.ttl_s == 0 || lease.ttl_s > STATE_TTL_MAX_S) {
+    lease.grant_index = cursor_u64(&v);
+    if (k.has_overrun || k.left > 0 || v.has_overrun || v.left > 0 || kind != ROW_LEASE ||
+        format != ROW_FORMAT || ended > 1 || !is_valid_lease_id(lease.id) || lease.ttl_s == 0 ||
+        lease.ttl_s > STATE_TTL_MAX_S) {
         return -RD_ECORRUPT;
     }
     *out = lease;
@@ -304,8 +307,8 @@ int rows_parse_request(const void *key, size_t key_size, const void *value, size
     struct state_result r = {0};
     uint8_t kind = cursor_u8(&k);
 
-    found.node = take_big_endian(&k, 4);
-    uint32_t slot = take_big_endian(&k, 2);
+    found.origin_node = read_big_endian(&k, 4);
+    uint32_t slot = read_big_endian(&k, 2);
     uint8_t format = cursor_u8(&v);
     uint8_t succeeded = cursor_u8(&v);
     r.succeeded = succeeded;
@@ -313,13 +316,14 @@ int rows_parse_request(const void *key, size_t key_size, const void *value, size
     r.deleted = cursor_u32(&v);
     found.incarnation = cursor_u64(&v);
     found.seq = cursor_u64(&v);
-    found.floor = cursor_u64(&v);
+    found.lowest_pending_seq = cursor_u64(&v);
     r.revision = cursor_u64(&v);
     r.index = cursor_u64(&v);
     r.term = cursor_u64(&v);
     r.actual = cursor_u64(&v);
-    if (k.bad || k.left > 0 || kind != ROW_REQUEST || found.node == 0 || v.bad || v.left > 0 ||
-        format != ROW_FORMAT || succeeded > 1 || slot != request_slot(found.seq)) {
+    if (k.has_overrun || k.left > 0 || kind != ROW_REQUEST || found.origin_node == 0 ||
+        v.has_overrun || v.left > 0 || format != ROW_FORMAT || succeeded > 1 ||
+        slot != request_slot(found.seq)) {
         return -RD_ECORRUPT;
     }
     *id = found;

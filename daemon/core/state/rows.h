@@ -15,7 +15,7 @@
  * The slot is seq modulo STATE_WINDOW_MAX. So the row of a request replaces one that its origin no
  * longer needs: no row has to be deleted, and an origin has a limited number of them. Rows below
  * the floor or of an earlier incarnation may remain, and are ignored when the state is loaded.
- * Index, term, revision and digest of the whole state are not rows: state_load_done() gets them.
+ * Index, term, revision and digest of the whole state are not rows: state_finish_load() gets them.
  *
  * Only for this directory. The layout is stored on disk, so it may only change with a new format
  * number. */
@@ -39,11 +39,11 @@ void rows_put_level(struct state_rows *rows, unsigned level);
 /* a TTL of 0 deletes the row */
 void rows_set_lease(struct state_rows *rows, const struct state_lease *lease);
 /* Puts or deletes the 'd' rows of all keys in `names`. */
-void rows_set_deleted(struct state_rows *rows, const struct kv_map *names, bool put);
+void rows_update_tombstones(struct state_rows *rows, const struct kv_map *names, bool put);
 /* Appends the row that remembers a request's result. `floor` is the floor of the origin's window
  * after the request. */
-void rows_put_request(struct state_rows *rows, const struct request_id *id, uint64_t floor,
-                      const struct state_result *result);
+void rows_put_request_result(struct state_rows *rows, const struct request_id *id, uint64_t floor,
+                             const struct state_result *result);
 
 /* Appends deletes for all request rows that this node can have, including those of earlier
  * requests. */
@@ -53,8 +53,8 @@ void rows_delete_requests(struct state_rows *rows, uint32_t node);
  * such a row. The results borrow from the row. */
 int rows_parse_key(const void *key, size_t key_size, const void *value, size_t value_size,
                    struct state_kv *out);
-int rows_parse_deleted(const void *key, size_t key_size, const void *value, size_t value_size,
-                       struct state_kv *out);
+int rows_parse_tombstone(const void *key, size_t key_size, const void *value, size_t value_size,
+                         struct state_kv *out);
 int rows_parse_lease(const void *key, size_t key_size, const void *value, size_t value_size,
                      struct state_lease *out);
 int rows_parse_level(const void *key, size_t key_size, const void *value, size_t value_size,

@@ -3,15 +3,15 @@
 
 uint64_t state_bytes(const struct state *s)
 {
-    return s->map.bytes + s->leases.count * STATE_LEASE_COST;
+    return s->keys.bytes + s->leases.count * STATE_LEASE_COST;
 }
 
 /* ---- Changes that can be undone ---- */
 
-static void set_key(struct txn_run *r, const struct state_op *op, struct kv_item *old,
-                    struct kv_item *item)
+static void replace_key_undoably(struct txn_run *r, const struct state_op *op, struct kv_item *old,
+                                 struct kv_item *item)
 {
-    kv_replace(&r->state->map, old, item);
+    kv_replace(&r->state->keys, old, item);
     r->changes = mem_grow(r->changes, r->changes_count, &r->changes_capacity, sizeof *r->changes);
     r->changes[r->changes_count++] = (struct change){r->state->revision + 1, old, kv_ref(item)};
     if (old && op->flags & STATE_PREVIOUS) {
@@ -19,26 +19,27 @@ static void set_key(struct txn_run *r, const struct state_op *op, struct kv_item
     }
 }
 
-static void set_lease(struct txn_run *r, struct state_lease lease)
+static void set_lease_undoably(struct txn_run *r, struct state_lease lease)
 {
     const struct state_lease *old = lease_find(&r->state->leases, lease.id);
 
-    r->leases = mem_grow(r->leases, r->leases_count, &r->leases_capacity, sizeof *r->leases);
-    r->leases[r->leases_count++] = old ? *old : (struct state_lease){.id = lease.id};
+    r->undo_leases = mem_grow(r->undo_leases, r->undo_leases_count, &r->undo_leases_capacity,
+                              sizeof *r->undo_leases);
+    r->undo_leases[r->undo_leases_count++] = old ? *old : (struct state_lease){.id = lease.id};
     lease_put(&r->state->leases, lease);
 }
 
-static void undo(struct txn_run *r)
+static void undo_txn_changes(struct txn_run *r)
 {
     while (r->changes_count > 0) {
         const struct change *change = &r->changes[--r->changes_count];
 
-        kv_replace(&r->state->map, change->after, kv_ref(change->before));
+        kv_replace(&r->state->keys, change->after, kv_ref(change->before));
         kv_unref(change->after);
         change_done(change);
     }
-    while (r->leases_count > 0) {
-        lease_put(&r->state->leases, r->leases[--r->leases_count]);
+    while (r->undo_leases_count > 0) {
+        lease_put(&r->state->leases, r->undo_leases[--r->undo_leases_count]);
     }
 }
 
@@ -47,13 +48,13 @@ static void undo(struct txn_run *r)
 static int run_put(struct txn_run *r, const struct state_op *op, struct answer_step *step)
 {
     const struct state *s = r->state;
-    struct kv_item *old = kv_find(&s->map, op->key, op->key_size);
+    struct kv_item *old = kv_find(&s->keys, op->key, op->key_size);
     struct state_kv kv = {
         .key = op->key, .key_size = op->key_size, .create_revision = s->revision + 1};
 
     (void)step;
     if (old) {
-        kv = kv_view(old);
+        kv = kv_item_view(old);
     } else if (op->flags & (STATE_IGNORE_VALUE | STATE_IGNORE_LEASE)) {
         return -RD_ENOT_FOUND;
     }
@@ -65,31 +66,31 @@ static int run_put(struct txn_run *r, const struct state_op *op, struct answer_s
     if (kv.lease) {
         const struct state_lease *lease = lease_find(&s->leases, kv.lease);
 
-        if (!lease || lease->ended) {
-            return run_refuse(r, -RD_ENO_LEASE, kv.lease);
+        if (!lease || lease->is_revoked) {
+            return run_refuse_txn(r, -RD_ENO_LEASE, kv.lease);
         }
     }
     kv.mod_revision = s->revision + 1;
     kv.version++;
-    set_key(r, op, old, kv_item_new(&kv));
-    return run_examine(r,
-                       op->flags & STATE_IGNORE_VALUE ? kv.value_size / STATE_EXAMINED_BYTES : 0);
+    replace_key_undoably(r, op, old, kv_item_new(&kv));
+    return run_count_examined_keys(
+        r, op->flags & STATE_IGNORE_VALUE ? kv.value_size / STATE_EXAMINED_BYTES : 0);
 }
 
 /* Deletes the keys of the operation's span or lease, from `item` on. */
-static int delete_from(struct txn_run *r, const struct state_op *op, struct kv_item *item,
-                       struct answer_step *step)
+static int delete_keys_from_item(struct txn_run *r, const struct state_op *op, struct kv_item *item,
+                                 struct answer_step *step)
 {
     int code = 0;
 
     for (uint32_t count = 0; item && code == 0 && count < STATE_DELETES_MAX; count++) {
-        struct kv_item *next =
-            op->type == STATE_OP_REVOKE ? kv_next_leased(item) : kv_next_in(item, &SPAN_OF(op));
+        struct kv_item *next = op->type == STATE_OP_REVOKE ? kv_next_leased(item)
+                                                           : kv_next_in_span(item, &SPAN_OF(op));
 
-        step->count += !kv_is_internal(item);
-        set_key(r, op, item, NULL);
+        step->matched_count += !kv_is_internal(item);
+        replace_key_undoably(r, op, item, NULL);
         r->result->deleted++;
-        code = run_examine(r, 1);
+        code = run_count_examined_keys(r, 1);
         item = next;
     }
     if (code || !item) {
@@ -101,42 +102,45 @@ static int delete_from(struct txn_run *r, const struct state_op *op, struct kv_i
 
 static int run_delete(struct txn_run *r, const struct state_op *op, struct answer_step *step)
 {
-    return delete_from(r, op, kv_first_in(&r->state->map, &SPAN_OF(op)), step);
+    return delete_keys_from_item(r, op, kv_first_in_span(&r->state->keys, &SPAN_OF(op)), step);
 }
 
-static int run_grant(struct txn_run *r, const struct state_op *op, struct answer_step *step)
+static int run_lease_grant(struct txn_run *r, const struct state_op *op, struct answer_step *step)
 {
     (void)step;
     if (lease_find(&r->state->leases, op->lease)) {
-        return run_refuse(r, -RD_ELEASE_EXISTS, op->lease);
+        return run_refuse_txn(r, -RD_ELEASE_EXISTS, op->lease);
     }
-    set_lease(
-        r, (struct state_lease){.id = op->lease, .ttl_s = op->ttl_s, .granted = r->state->index});
+    set_lease_undoably(r, (struct state_lease){
+                              .id = op->lease, .ttl_s = op->ttl_s, .grant_index = r->state->index});
     return 0;
 }
 
-static int run_revoke(struct txn_run *r, const struct state_op *op, struct answer_step *step)
+static int run_lease_revoke(struct txn_run *r, const struct state_op *op, struct answer_step *step)
 {
     const struct state_lease *found = lease_find(&r->state->leases, op->lease);
 
-    if (!found || (op->granted_by && found->granted > op->granted_by)) {
-        return run_refuse(r, -RD_ENO_LEASE, op->lease);
+    if (!found || (op->max_grant_index && found->grant_index > op->max_grant_index)) {
+        return run_refuse_txn(r, -RD_ENO_LEASE, op->lease);
     }
     struct state_lease lease = *found;
-    int code = delete_from(r, op, kv_first_leased(&r->state->map, lease.id), step);
+    int code = delete_keys_from_item(r, op, kv_first_leased(&r->state->keys, lease.id), step);
 
-    lease.ended = true;
-    lease.ttl_s = kv_first_leased(&r->state->map, lease.id) ? lease.ttl_s : 0;
-    set_lease(r, lease);
+    lease.is_revoked = true;
+    lease.ttl_s = kv_first_leased(&r->state->keys, lease.id) ? lease.ttl_s : 0;
+    set_lease_undoably(r, lease);
     return code;
 }
 
 typedef int operation(struct txn_run *r, const struct state_op *op, struct answer_step *step);
 
 static operation *const operations[] = {
-    [STATE_OP_PUT] = run_put,       [STATE_OP_DELETE] = run_delete,
-    [STATE_OP_RANGE] = range_run,   [STATE_OP_GRANT] = run_grant,
-    [STATE_OP_REVOKE] = run_revoke, [STATE_OP_TXN] = NULL, /* its operations follow in the plan */
+    [STATE_OP_PUT] = run_put,
+    [STATE_OP_DELETE] = run_delete,
+    [STATE_OP_RANGE] = run_range_read,
+    [STATE_OP_GRANT] = run_lease_grant,
+    [STATE_OP_REVOKE] = run_lease_revoke,
+    [STATE_OP_TXN] = NULL, /* its operations follow in the plan */
 };
 
 /* ---- The transaction ---- */
@@ -149,16 +153,16 @@ static int run_plan(struct txn_run *r, uint64_t quota)
     uint64_t before = state_bytes(r->state);
 
     for (uint32_t i = 0; i < r->plan_count; i++) {
-        struct planned_op *p = &r->plan[i];
-        int code = operations[p->op.type] ? operations[p->op.type](r, &p->op, &p->step) : 0;
+        struct planned_op *p = &r->planned_ops[i];
+        int code = operations[p->op.type] ? operations[p->op.type](r, &p->op, &p->answer_step) : 0;
 
         if (code) {
             return code;
         }
-        answer_add_step(r->answer, p->step);
+        answer_add_step(r->answer, p->answer_step);
     }
     uint64_t after = state_bytes(r->state);
-    return after > quota && after > before ? run_refuse(r, -RD_ENO_SPACE, after) : 0;
+    return after > quota && after > before ? run_refuse_txn(r, -RD_ENO_SPACE, after) : 0;
 }
 
 void run_txn(struct txn_run *r, const struct state_command *c, struct state_result *result,
@@ -168,14 +172,14 @@ void run_txn(struct txn_run *r, const struct state_command *c, struct state_resu
 
     r->result = result;
     r->answer = answer;
-    r->examined = r->passed = r->changes_count = r->leases_count = 0;
-    result->code = plan_make(r, c->txn, c->txn_size);
+    r->keys_examined = r->keys_skipped = r->changes_count = r->undo_leases_count = 0;
+    result->code = plan_txn_operations(r, c->txn, c->txn_size);
     if (result->code == 0) {
-        result->code = run_plan(r, c->quota);
+        result->code = run_plan(r, c->quota_bytes);
     }
     if (result->code) {
-        undo(r);
-        answer_keep_steps(answer, steps);
+        undo_txn_changes(r);
+        answer_truncate_steps(answer, steps);
         result->succeeded = false;
         result->deleted = 0;
     }
@@ -183,9 +187,9 @@ void run_txn(struct txn_run *r, const struct state_command *c, struct state_resu
 
 void run_free(struct txn_run *r)
 {
-    walk_done(&r->walk);
-    mem_free(r->plan);
+    walk_done(&r->op_iterator);
+    mem_free(r->planned_ops);
     mem_free(r->changes);
-    mem_free(r->leases);
+    mem_free(r->undo_leases);
     mem_free(r);
 }

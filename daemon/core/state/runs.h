@@ -10,48 +10,51 @@
 
 enum { RUNS_HOST_MAX = 255 }; /* bytes. A longer name is cut */
 
-enum run_phase { /* the numbers are stored */
-                 RUN_BEGUN =
-                     1, /* running while the lock has its `fence`; later the outcome is unknown */
-                 RUN_ENDED = 2,
-                 RUN_NOT_STARTED = 3,
+enum job_run_phase { /* the numbers are stored */
+                     RUN_BEGUN =
+                         1, /* running while the lock has its `fence`; later the outcome is unknown */
+                     RUN_ENDED = 2,
+                     RUN_NOT_STARTED = 3,
 };
 
-struct run_times { /* milliseconds since 1970, by the clocks of clients. See core/native/period.h */
-    uint64_t fired;     /* when the timer fired */
-    uint64_t counts_at; /* a time in the period for which the run counts */
+struct
+    job_run_times { /* milliseconds since 1970, by the clocks of clients. See core/native/period.h */
+    uint64_t timer_fired_at; /* when the timer fired */
+    uint64_t time_in_period; /* a time in the period for which the run counts */
     uint64_t
         skew_seen_at; /* when a client with a very different clock found this run; 0: none has */
     uint64_t
-        ahead_clock_at; /* the last time of a clock that is known to be far ahead; 0: none is */
-    bool changed_clock; /* the run before it had a very different clock */
+        fast_clock_last_time; /* the last time of a clock that is known to be far ahead; 0: none is */
+    bool follows_clock_jump; /* the run before it had a very different clock */
 };
 
-struct run_record {
-    const uint8_t *name, *host;
+struct job_run_record {
+    const uint8_t *job_name, *host;
     uint16_t name_size;
     uint8_t host_size;
     uint64_t revision; /* of the key; 0: there is no record */
-    enum run_phase phase;
+    enum job_run_phase phase;
     uint64_t id; /* chosen by the client */
     uint64_t fence;
     uint32_t member;
-    uint32_t status;
-    uint64_t every_ms; /* 0: a calendar month */
-    uint64_t began_ms, took_ms;
-    struct run_times times;
-    uint64_t earlier_success_ms; /* the end of the last success before this run; 0: none is known */
+    uint32_t exit_status;
+    uint64_t period_ms; /* 0: a calendar month */
+    uint64_t started_at_ms, duration_ms;
+    struct job_run_times times;
+    uint64_t last_success_at_ms; /* the end of the last success before this run; 0: none is known */
     uint32_t earlier_failures;   /* runs between that success and this run */
 };
 
 /* Returns the record of the job's last run. If there is none, only the name is set, and it borrows
  * `name`. */
-struct run_record runs_find(const struct state *s, const void *name, size_t name_size);
+struct job_run_record runs_find_last_run(const struct state *s, const void *name, size_t name_size);
 /* Calls cb for each record, in the order of the names, until it returns false. */
-void runs_each(const struct state *s, bool (*cb)(void *arg, const struct run_record *r), void *arg);
+void runs_each(const struct state *s, bool (*cb)(void *arg, const struct job_run_record *r),
+               void *arg);
 
 /* Adds a put or delete of the record to `txn`, which applies only if the key still has
  * `r->revision`. Returns the encoded transaction, with one reference for the caller. */
-struct blob *runs_txn(const struct run_record *r, enum state_op_type type, struct state_txn *txn);
+struct blob *runs_encode_record_txn(const struct job_run_record *r, enum state_op_type type,
+                                    struct state_txn *txn);
 
 #endif

@@ -31,8 +31,8 @@
 #include "base/uuid.h"
 #include "core/state/state.h"
 
-struct saved_owner {
-    struct uuid cluster, store;
+struct saved_history_owner {
+    struct uuid cluster_id, store_id;
 };
 
 /* Limits in bytes. SAVED_NEWEST_MAX is for the one revision in a checkpoint. */
@@ -41,27 +41,28 @@ enum { SAVED_SUMMARY_MAX = 64 << 10, SAVED_REMAINS_MAX = 128 << 10, SAVED_NEWEST
 /* Encodes the history into the empty `out`, with as many of the newest revisions as fit into
  * `size_max`. The summary and the remains come on top of that size. `out` stays empty if no
  * revision fits. */
-void saved_encode(const struct state *s, const struct saved_owner *owner, size_t size_max,
-                  struct buf *out);
+void saved_history_encode(const struct state *s, const struct saved_history_owner *owner,
+                          size_t size_max, struct buf *out);
 
-/* Restores the history from the bytes of saved_encode(), into a state that was just loaded from
- * rows and has no watches. Revisions after that of the state are left out, because the log has
+/* Restores the history from the bytes of saved_history_encode(), into a state that was just loaded
+ * from rows and has no watches. Revisions after that of the state are left out, because the log has
  * them. The size limit of the history is not applied. Returns NULL, or the reason why the bytes do
  * not fit the state, in which case nothing has changed. */
-const char *saved_load(struct state *s, const struct saved_owner *owner, const void *data,
-                       size_t size);
+const char *saved_history_load(struct state *s, const struct saved_history_owner *owner,
+                               const void *data, size_t size);
 
 /* These two functions encode the part of the history that goes with a checkpoint or a snapshot into
  * the empty `out`. At level 1, `out` stays empty. */
-void saved_for_checkpoint(const struct state *s, struct buf *out);
-void saved_for_snapshot(const struct state *s, size_t size_max,
-                        struct buf *out); /* `size_max` is at least 1 MiB */
-/* Restores the history from the bytes of saved_for_checkpoint() or saved_for_snapshot(), into a
- * state that was just loaded. Call it before saved_load(). The bytes are ignored unless they belong
- * to this state or, with `may_be_later`, to a later state of the cluster. */
-void saved_restore(struct state *s, const void *data, size_t size, bool may_be_later);
-/* Starts saved_restore() as a job that runs in steps. The state must not be used meanwhile, and the
- * bytes are borrowed until the end. Returns NULL if there is nothing to do. */
+void saved_encode_for_checkpoint(const struct state *s, struct buf *out);
+void saved_encode_for_snapshot(const struct state *s, size_t size_max,
+                               struct buf *out); /* `size_max` is at least 1 MiB */
+/* Restores the history from the bytes of saved_encode_for_checkpoint() or
+ * saved_encode_for_snapshot(), into a state that was just loaded. Call it before
+ * saved_history_load(). The bytes are ignored unless they belong to this state or, with
+ * `may_be_later`, to a later state of the cluster. */
+void saved_history_restore(struct state *s, const void *data, size_t size, bool may_be_later);
+/* Starts saved_history_restore() as a job that runs in steps. The state must not be used meanwhile,
+ * and the bytes are borrowed until the end. Returns NULL if there is nothing to do. */
 struct saved_restore_job *saved_restore_begin(struct state *s, const void *data, size_t size,
                                               bool may_be_later);
 /* Continues restoring the history, for about `bytes` of input. Returns true when the job has

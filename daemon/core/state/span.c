@@ -15,12 +15,12 @@ int key_compare(const void *a, size_t a_size, const void *b, size_t b_size)
     return (a_size > b_size) - (a_size < b_size);
 }
 
-bool span_is_endless(const struct span *span)
+bool span_is_endless(const struct key_span *span)
 {
     return span->end_size == 1 && span->end[0] == 0;
 }
 
-bool span_has(const struct span *span, const void *key, size_t key_size)
+bool span_has_key(const struct key_span *span, const void *key, size_t key_size)
 {
     int order = key_compare(key, key_size, span->key, span->key_size);
 
@@ -30,10 +30,10 @@ bool span_has(const struct span *span, const void *key, size_t key_size)
     return span_is_endless(span) || key_compare(key, key_size, span->end, span->end_size) < 0;
 }
 
-struct span span_of_prefix(const uint8_t *prefix, uint16_t size, uint8_t end[STATE_KEY_MAX])
+struct key_span span_of_prefix(const uint8_t *prefix, uint16_t size, uint8_t end[STATE_KEY_MAX])
 {
     static const uint8_t zero[1] = {0};
-    struct span span = {size ? prefix : zero, zero, size ? size : 1, 1};
+    struct key_span span = {size ? prefix : zero, zero, size ? size : 1, 1};
 
     while (size > 0 && prefix[size - 1] == UINT8_MAX) {
         size--;

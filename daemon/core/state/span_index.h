@@ -10,23 +10,23 @@
 struct span_list { /* ranges are sorted by key, then by end */
     struct span_row *rows;
     uint32_t count, capacity;
-    uint32_t linked; /* the number of rows at the beginning whose `wider` is up to date */
+    uint32_t linked_row_count; /* the number of rows at the beginning whose `wider` is up to date */
 };
 
 struct span_index { /* all zeros: empty */
-    struct span_list keys, ranges;
+    struct span_list single_keys, ranges;
 };
 
 void span_index_done(struct span_index *index);
 /* Returns the span in the index that equals `span`, or NULL. */
-struct span *span_index_find(struct span_index *index, struct span span);
+struct key_span *span_index_find(struct span_index *index, struct key_span span);
 /* the index must have no equal span */
-void span_index_add(struct span_index *index, struct span *span);
-void span_index_remove(struct span_index *index, struct span *span);
+void span_index_add(struct span_index *index, struct key_span *span);
+void span_index_remove(struct span_index *index, struct key_span *span);
 
 /* Calls cb for each span that contains the key. cb must not change the index. */
-typedef void span_cb(void *arg, struct span *span);
-void span_index_each(struct span_index *index, const uint8_t *key, uint16_t key_size, span_cb *cb,
-                     void *arg);
+typedef void span_cb(void *arg, struct key_span *span);
+void span_index_each_containing(struct span_index *index, const uint8_t *key, uint16_t key_size,
+                                span_cb *cb, void *arg);
 
 #endif

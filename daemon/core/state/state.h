@@ -32,10 +32,10 @@ struct state *state_new(void);
 void state_free(struct state *s);
 /* Sets the size limit of the history. With 0, the default, the history has only the newest
  * revision. */
-void state_set_history_bytes(struct state *s, uint64_t bytes);
+void state_set_history_limit(struct state *s, uint64_t bytes);
 /* Drops the history before `revision`, so that no watch can start before it. The revision has to
  * exist, and the state has to be at level 2 or higher. */
-void state_compact(struct state *s, uint64_t revision);
+void state_compact_history(struct state *s, uint64_t revision);
 /* Makes `s` the successor of `old`, an earlier state of the same cluster: `s` takes over its
  * watches and the size limit of its history. Frees `old`. */
 void state_replace(struct state *s, struct state *old);
@@ -58,7 +58,7 @@ struct state_result {
      * -RD_ENO_LEASE, -RD_ELEASE_EXISTS, -RD_ENOT_FOUND (a put keeps the value or lease of a missing
      * key), -RD_ETOO_LARGE (too many keys), -RD_ECOMPACTED or -RD_EFUTURE (a range's revision) */
     int code;
-    bool repeated;        /* the request was applied before, and this is its first result */
+    bool is_duplicate;    /* the request was applied before, and this is its first result */
     bool succeeded;       /* every compare held, and code is 0 */
     uint64_t revision;    /* global revision after the request */
     uint64_t index, term; /* of the entry that first applied it */
@@ -73,8 +73,8 @@ struct state_result {
 /* Changes for the store, in this order: key -> bytes, or a deletion. A key has at most 4096 + 1
  * bytes. A later row replaces an earlier one with the same key. */
 struct state_row {
-    size_t key_at, key_size;     /* offset in rows->bytes */
-    size_t value_at, value_size; /* ignored if deleted */
+    size_t key_offset, key_size;     /* offset in rows->bytes */
+    size_t value_offset, value_size; /* ignored if deleted */
     bool deleted;
 };
 struct state_rows {
@@ -88,7 +88,7 @@ void state_rows_put(struct state_rows *rows, const void *key, size_t key_size, c
 void state_rows_append(struct state_rows *rows, const struct state_rows *later);
 /* Drops each row that a later row with the same key replaces. The effect on the store stays the
  * same. */
-void state_rows_compact(struct state_rows *rows);
+void state_rows_deduplicate(struct state_rows *rows);
 void state_rows_done(struct state_rows *rows);
 
 /* Applies one committed command entry. `index` must be above the last one, and `term` not lower
@@ -98,15 +98,15 @@ void state_apply(struct state *s, uint64_t index, uint64_t term, const void *dat
 
 /* Returns the id of a lease that the last state_apply() granted or revoked. `number` counts from 0,
  * and the result is 0 after the last lease. */
-uint64_t state_changed_lease(const struct state *s, uint32_t number);
+uint64_t state_changed_lease_id(const struct state *s, uint32_t number);
 /* keys that the last state_apply() compared, read or deleted */
-uint32_t state_examined(const struct state *s);
+uint32_t state_examined_key_count(const struct state *s);
 /* Iterates over the locks whose candidates the last state_apply() has changed: each call stores one
  * name in `*name`. Start with `*at` = 0. A name may be repeated. Returns false after the last
  * one. */
-bool state_changed_lock_queue(const struct state *s, uint32_t *at, struct cursor *name);
+bool state_next_changed_lock(const struct state *s, uint32_t *at, struct cursor *name);
 /* Returns true if the newest revision has deleted this key. Always false at level 1. */
-bool state_has_deleted(const struct state *s, const void *key, size_t key_size);
+bool state_key_was_just_deleted(const struct state *s, const void *key, size_t key_size);
 
 /* Applies an entry that has no command (no-op, membership): only the state's index and term
  * change. */
@@ -119,8 +119,8 @@ void state_forget_requests(struct state *s, uint32_t node, struct state_rows *ro
 
 /* Finds the result of a request that was already applied. Returns false if the request is not in
  * its origin's window of recent results. */
-bool state_find_result(const struct state *s, const struct request_id *id,
-                       struct state_result *result);
+bool state_find_request_result(const struct state *s, const struct request_id *id,
+                               struct state_result *result);
 
 /* ---- Reading; results borrow from the state until its next change ---- */
 
@@ -130,60 +130,61 @@ struct state_kv {
     const uint8_t *value;
     uint32_t value_size;
     uint64_t create_revision, mod_revision, version;
-    uint64_t lease;         /* 0: none */
-    struct kv_item *record; /* the item that stores the key and value; NULL if they are elsewhere */
+    uint64_t lease; /* 0: none */
+    struct kv_item
+        *backing_item; /* the item that stores the key and value; NULL if they are elsewhere */
 };
 
 /* Takes a reference to a record, so that its key and value stay valid after any change, even after
- * state_free(). Pass the result to state_release(). */
-void *state_hold(struct kv_item *record);
-void state_release(void *held);
+ * state_free(). Pass the result to state_unref_item(). */
+void *state_ref_item(struct kv_item *record);
+void state_unref_item(void *held);
 
 bool state_get(const struct state *s, const void *key, size_t key_size, struct state_kv *out);
 
 /* Calls cb for each key that starts with `prefix` (size 0: any) and is not lower than `from`
  * (size 0: any), in byte order, until cb returns false. cb must not change the state. */
 typedef bool state_kv_cb(void *arg, const struct state_kv *kv);
-void state_each(const struct state *s, const void *prefix, size_t prefix_size, const void *from,
-                size_t from_size, state_kv_cb *cb, void *arg);
+void state_each_key(const struct state *s, const void *prefix, size_t prefix_size, const void *from,
+                    size_t from_size, state_kv_cb *cb, void *arg);
 
 /* Runs an encoded read-only transaction; one that writes gets -RD_EINVALID. Unlike a log entry, it
  * may read the earlier revisions that are in this node's history. */
-void state_read(const struct state *s, const void *txn, size_t size, struct state_result *result,
-                struct state_answer *answer);
+void state_run_read_txn(const struct state *s, const void *txn, size_t size,
+                        struct state_result *result, struct state_answer *answer);
 
 struct state_lease {
     uint64_t id;
     uint64_t ttl_s;
-    uint64_t granted; /* the index of the entry that granted it */
-    bool ended;       /* it was revoked, and only a part of its keys is deleted so far */
+    uint64_t grant_index; /* the index of the entry that granted it */
+    bool is_revoked;      /* it was revoked, and only a part of its keys is deleted so far */
 };
 
-const struct state_lease *state_lease(const struct state *s, uint64_t id); /* NULL: none */
+const struct state_lease *state_find_lease(const struct state *s, uint64_t id); /* NULL: none */
 /* Returns the first lease with this id or a higher one, or NULL. */
-const struct state_lease *state_lease_from(const struct state *s, uint64_t id);
+const struct state_lease *state_lease_lower_bound(const struct state *s, uint64_t id);
 /* Calls `cb` for each key of the lease `id`, in byte order, until `cb` returns false. */
-void state_each_leased(const struct state *s, uint64_t id, state_kv_cb *cb, void *arg);
-void state_each_leased_from(const struct state *s, uint64_t id, const void *from, size_t from_size,
-                            state_kv_cb *cb, void *arg);
-uint64_t state_leases(const struct state *s);
+void state_each_key_of_lease(const struct state *s, uint64_t id, state_kv_cb *cb, void *arg);
+void state_each_lease_key_from(const struct state *s, uint64_t id, const void *from,
+                               size_t from_size, state_kv_cb *cb, void *arg);
+uint64_t state_lease_count(const struct state *s);
 
 /* The queue of a lock. The candidates of the lock NAME are the keys NAME/LEASE that have the lease
  * LEASE, written in hex, and at most STATE_SHORT_KEY_MAX bytes. They are queued in the order of
  * their creation, and within one revision in the order of their keys. Each of the following
  * functions takes O(log n). */
 struct state_lock_queue {
-    struct state_kv first; /* the holder; its key begins with the lock's name */
+    struct state_kv holder; /* the holder; its key begins with the lock's name */
     uint16_t name_size;
     uint64_t length;
 };
 
 /* Returns the length of the prefix NAME/ if the key is that of a lock candidate, and otherwise 0.
  * Only the key and the lease of `kv` are used. */
-uint16_t state_candidate_prefix(const struct state_kv *kv);
+uint16_t state_candidate_prefix_size(const struct state_kv *kv);
 /* Finds the first lock queue with this name or a higher one. Returns false if there is none. */
-bool state_lock_queue_from(const struct state *s, const void *name, size_t name_size,
-                           struct state_lock_queue *out);
+bool state_first_lock_queue_from(const struct state *s, const void *name, size_t name_size,
+                                 struct state_lock_queue *out);
 struct state_lock_queue state_lock_queue(const struct state *s, const void *name,
                                          size_t name_size); /* all zeros if the lock has no queue */
 /* Finds the candidate directly before `key` in its lock's queue. Returns false if there is none, or
@@ -196,22 +197,23 @@ bool state_candidate_after(const struct state *s, const void *key, size_t key_si
                            struct state_kv *out);
 uint64_t state_lock_queue_count(const struct state *s);
 
-struct state_history {
-    uint64_t oldest; /* the first revision that can be watched or read; 0 at level 1 */
-    uint64_t changes, bytes;
+struct state_history_stats {
+    uint64_t oldest_revision; /* the first revision that can be watched or read; 0 at level 1 */
+    uint64_t changes_count, bytes;
 };
-struct state_history state_history(const struct state *s);
+struct state_history_stats state_get_history_stats(const struct state *s);
 /* Returns the state's set of watches. The pointer stays valid after state_replace(). */
 struct watch_set *state_watches(const struct state *s);
 
 unsigned state_level(const struct state *s);
 uint64_t state_revision(const struct state *s);
-uint64_t state_index(const struct state *s); /* last applied */
-uint64_t state_term(const struct state *s);  /* of that entry */
+uint64_t state_applied_index(const struct state *s); /* last applied */
+uint64_t state_term(const struct state *s);          /* of that entry */
 /* Returns the size that the quota limits: all keys and values, plus a fixed cost for each key and
  * lease. */
 uint64_t state_bytes(const struct state *s);
-uint64_t state_keys(const struct state *s); /* does not count internal keys (internal_keys.h) */
+uint64_t
+state_key_count(const struct state *s); /* does not count internal keys (internal_keys.h) */
 /* Returns a hash of everything that is replicated: keys, leases, revision and request windows. It
  * is equal on all nodes at the same index. */
 uint64_t state_digest(const struct state *s);
@@ -226,17 +228,17 @@ void state_skip_revisions(struct state *s, uint64_t revisions, struct state_rows
 void state_write_without_entry(struct state *s, const struct state_op *op, struct state_rows *rows);
 /* Forgets the remembered request results of all nodes, for a state that another cluster will
  * use. */
-void state_forget_origins(struct state *s);
+void state_forget_all_requests(struct state *s);
 
 /* Appends all rows of the state except those of remembered requests, in the order of their keys. */
-void state_data_rows(const struct state *s, struct state_rows *rows);
-/* Appends the next rows of state_data_rows(), until `rows` has about `bytes`. `position` is NULL
+void state_export_rows(const struct state *s, struct state_rows *rows);
+/* Appends the next rows of state_export_rows(), until `rows` has about `bytes`. `position` is NULL
  * for the first part, and otherwise the result of the previous call. Returns NULL after the last
  * part. The state must not change between the calls. */
-void *state_data_rows_part(const struct state *s, void *position, size_t bytes,
-                           struct state_rows *rows);
+void *state_export_rows_part(const struct state *s, void *position, size_t bytes,
+                             struct state_rows *rows);
 
-/* ---- Rebuilding from rows (each once, any order) into a new state, then state_load_done ---- */
+/* ---- Rebuilding from rows (each once, any order) into a new state, then state_finish_load ---- */
 
 /* Loads a copy of one stored row into a new state. Returns 0, or -RD_ECORRUPT if the row is invalid
  * or its key was loaded before. */
@@ -245,7 +247,7 @@ int state_load_row(struct state *s, const void *key, size_t key_size, const void
 /* Finishes loading the rows: sets index, term and revision, and verifies the digest. Returns 0, or
  * -RD_ECORRUPT if the rows have another digest. state_digest() then returns theirs, and the state
  * may only be freed. */
-int state_load_done(struct state *s, uint64_t index, uint64_t term, uint64_t revision,
-                    uint64_t digest);
+int state_finish_load(struct state *s, uint64_t index, uint64_t term, uint64_t revision,
+                      uint64_t digest);
 
 #endif

@@ -53,22 +53,25 @@ struct status_record {
     uint32_t flags; /* enum status_record_flag; 0 if there is no record */
     uint32_t member;
     uint64_t setup_hash; /* a hash of its addresses and units; 0: it has none */
-    uint64_t confirmed; /* with CANDIDATE_RETESTS, the last choice that it has confirmed; 0: none */
-    struct cursor name;
-    struct cursor why; /* why it does not or could not work: printable UTF-8 */
-    /* `why` may quote a script, so unprivileged users get this text instead. It may be missing. */
+    uint64_t
+        confirmed_choice; /* with CANDIDATE_RETESTS, the last choice that it has confirmed; 0: none */
+    struct cursor lock_name;
+    struct cursor why_not_working; /* why it does not or could not work: printable UTF-8 */
+    /* `why_not_working` may quote a script, so unprivileged users get this text instead. It may be
+     * missing. */
     struct cursor public_why;
-    struct cursor units; /* the names of its systemd units, separated by blanks: printable UTF-8 */
     struct cursor
-        setup_parts; /* the text that `setup_hash` is a hash of, in the same form; may be empty */
-    struct cursor facts; /* its encoded `struct instance_facts`; may be empty */
+        unit_names; /* the names of its systemd units, separated by blanks: printable UTF-8 */
+    struct cursor
+        setup_description; /* the text that `setup_hash` is a hash of, in the same form; may be empty */
+    struct cursor instance_facts; /* its encoded `struct instance_facts`; may be empty */
 };
 
 struct status_record status_record_find(const struct state *s, struct cursor name, uint64_t lease);
 
 static inline struct instance_facts status_record_facts(const struct status_record *n)
 {
-    return instance_decode(n->facts);
+    return instance_decode(n->instance_facts);
 }
 
 /* Returns true if the two candidates have the same addresses and units, with the units in the same
@@ -77,7 +80,7 @@ bool status_record_same_setup(const struct status_record *a, const struct status
 
 /* Returns the key of a candidate's status record as a span, for a watch. The span borrows from
  * `memory`, which must be empty. */
-struct span status_record_span(struct cursor name, uint64_t lease, struct buf *memory);
+struct key_span status_record_key_span(struct cursor name, uint64_t lease, struct buf *memory);
 
 /* Calls `cb` for each status record of the lock `name`, until `cb` returns false. An empty name
  * selects the records of all locks, grouped by lock. */

@@ -8,7 +8,7 @@
 
 enum { STREAM_FORMAT = 1 };
 
-void stream_put_origin(struct buf *out, const struct stream_origin *origin)
+void stream_put_backup_origin(struct buf *out, const struct backup_origin *origin)
 {
     buf_put_u8(out, STREAM_FORMAT);
     buf_put_u32(out, origin->node);
@@ -17,10 +17,10 @@ void stream_put_origin(struct buf *out, const struct stream_origin *origin)
     buf_put_str(out, origin->version);
 }
 
-int stream_get_origin(const void *data, size_t size, struct stream_origin *out)
+int stream_parse_backup_origin(const void *data, size_t size, struct backup_origin *out)
 {
     struct cursor c = cursor_over(data, size);
-    struct stream_origin origin = {0};
+    struct backup_origin origin = {0};
     uint8_t format = cursor_u8(&c);
 
     origin.node = cursor_u32(&c);
@@ -28,7 +28,7 @@ int stream_get_origin(const void *data, size_t size, struct stream_origin *out)
     origin.created_ms = cursor_u64(&c);
     size_t version_size = c.left;
     const uint8_t *version = cursor_bytes(&c, version_size);
-    if (c.bad || format != STREAM_FORMAT || origin.node == 0 ||
+    if (c.has_overrun || format != STREAM_FORMAT || origin.node == 0 ||
         version_size >= sizeof origin.version || memchr(version, 0, version_size)) {
         return -RD_ECORRUPT;
     }
@@ -45,7 +45,7 @@ void stream_put_head(struct buf *out, const struct stream_head *head)
     buf_put_u8(out, STREAM_FORMAT);
     buf_put_u64(out, head->index);
     buf_put_u64(out, head->term);
-    buf_put_u64(out, head->chain);
+    buf_put_u64(out, head->chain_hash);
     buf_put_u64(out, head->revision);
     buf_put_u64(out, head->digest);
     buf_put_u64(out, head->membership_index);
@@ -54,7 +54,7 @@ void stream_put_head(struct buf *out, const struct stream_head *head)
     buf_put_u32(out, crc32c(0, out->data + at, out->size - at));
 }
 
-int stream_get_head(const void *data, size_t size, struct stream_head *out)
+int stream_parse_head(const void *data, size_t size, struct stream_head *out)
 {
     struct cursor c = cursor_over(data, size);
     struct stream_head head = {0};
@@ -62,7 +62,7 @@ int stream_get_head(const void *data, size_t size, struct stream_head *out)
 
     head.index = cursor_u64(&c);
     head.term = cursor_u64(&c);
-    head.chain = cursor_u64(&c);
+    head.chain_hash = cursor_u64(&c);
     head.revision = cursor_u64(&c);
     head.digest = cursor_u64(&c);
     head.membership_index = cursor_u64(&c);
@@ -70,7 +70,7 @@ int stream_get_head(const void *data, size_t size, struct stream_head *out)
     head.membership = cursor_bytes(&c, head.membership_size);
     size_t summed = size - c.left;
     bool fits = cursor_u32(&c) == crc32c(0, data, summed);
-    if (!fits || c.bad || c.left > 0 || format != STREAM_FORMAT || head.index == 0 ||
+    if (!fits || c.has_overrun || c.left > 0 || format != STREAM_FORMAT || head.index == 0 ||
         head.membership_index > head.index) {
         return -RD_ECORRUPT;
     }
@@ -98,7 +98,7 @@ int stream_each_row(const void *data, size_t size, stream_row_cb *cb, void *arg)
         size_t value_size = cursor_u32(&c);
         const void *key = cursor_bytes(&c, key_size);
         const void *value = cursor_bytes(&c, value_size);
-        code = c.bad ? -RD_ECORRUPT : cb(arg, key, key_size, value, value_size);
+        code = c.has_overrun ? -RD_ECORRUPT : cb(arg, key, key_size, value, value_size);
     }
     return code;
 }
@@ -112,5 +112,5 @@ int stream_check_tail(const void *data, size_t size, uint64_t bytes)
 {
     struct cursor c = cursor_over(data, size);
 
-    return cursor_u64(&c) == bytes && !c.bad && c.left == 0 ? 0 : -RD_ECORRUPT;
+    return cursor_u64(&c) == bytes && !c.has_overrun && c.left == 0 ? 0 : -RD_ECORRUPT;
 }

@@ -16,7 +16,7 @@
  * A backup has one more piece, the origin, before the head:
  *   origin u8 format, u32 node id, 16 bytes cluster id, u64 created (ms since 1970),
  *          version of raftd
- * In a backup, one byte before each piece says which kind it is (enum stream_kind).
+ * In a backup, one byte before each piece says which kind it is (enum stream_piece_kind).
  *
  * Threads: any. Errors: -RD_ECORRUPT: not a valid piece of that kind. */
 #ifndef RAFTD_CORE_STATE_STREAM_H
@@ -25,27 +25,27 @@
 #include "base/buf.h"
 #include "base/uuid.h"
 
-enum stream_kind { /* of a piece in a backup, in this order */
-                   STREAM_ORIGIN = 1,
-                   STREAM_HEAD,
-                   STREAM_ROWS,
-                   STREAM_TAIL,
+enum stream_piece_kind { /* of a piece in a backup, in this order */
+                         STREAM_ORIGIN = 1,
+                         STREAM_HEAD,
+                         STREAM_ROWS,
+                         STREAM_TAIL,
 };
 
 enum { STREAM_VERSION_SIZE = 32, STREAM_HISTORY = 'h', STREAM_HISTORY_MAX = 16 << 20 };
 
-struct stream_origin { /* where a backup comes from; for information, except `node` */
+struct backup_origin { /* where a backup comes from; for information, except `node` */
     uint32_t node;
     struct uuid cluster;
     uint64_t created_ms; /* wall clock */
     char version[STREAM_VERSION_SIZE];
 };
 
-void stream_put_origin(struct buf *out, const struct stream_origin *origin);
-int stream_get_origin(const void *data, size_t size, struct stream_origin *out);
+void stream_put_backup_origin(struct buf *out, const struct backup_origin *origin);
+int stream_parse_backup_origin(const void *data, size_t size, struct backup_origin *out);
 
 struct stream_head { /* the state's position in the log, and its revision and digest */
-    uint64_t index, term, chain;
+    uint64_t index, term, chain_hash;
     uint64_t revision, digest;
     uint64_t membership_index;
     const void *membership; /* borrowed */
@@ -54,7 +54,7 @@ struct stream_head { /* the state's position in the log, and its revision and di
 
 void stream_put_head(struct buf *out, const struct stream_head *head);
 /* `out` borrows from `data` */
-int stream_get_head(const void *data, size_t size, struct stream_head *out);
+int stream_parse_head(const void *data, size_t size, struct stream_head *out);
 
 void stream_put_row(struct buf *out, const void *key, size_t key_size, const void *value,
                     size_t value_size);

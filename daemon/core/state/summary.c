@@ -18,15 +18,16 @@ struct padded_key {
 
 struct summary_part {
     struct padded_key prefix; /* zeros after `size` bytes */
-    uint64_t revision;
-    uint8_t size;
+    uint64_t last_change_revision;
+    uint8_t prefix_size;
 };
 
 struct summary_table {
     struct summary_part parts[SUMMARY_PARTS_MAX];
-    /* Guesses that save the search: the number of a part, by a hash of the first `depth` bytes. */
-    uint16_t hints[1 << HINT_BITS];
-    uint8_t depth;
+    /* Guesses that save the search: the number of a part, by a hash of the first
+     * `hashed_prefix_size` bytes. */
+    uint16_t search_cache[1 << HINT_BITS];
+    uint8_t hashed_prefix_size;
 };
 
 /* ---- Keys ---- */
@@ -51,7 +52,7 @@ static inline void padded_key_set(struct padded_key *cut, const uint8_t *key, si
     }
 }
 
-static struct padded_key padded_key_of(const uint8_t *key, size_t size)
+static struct padded_key make_padded_key(const uint8_t *key, size_t size)
 {
     struct padded_key cut;
 
@@ -60,7 +61,7 @@ static struct padded_key padded_key_of(const uint8_t *key, size_t size)
 }
 
 /* Returns the mask that keeps the first `size` bytes of a key. */
-static inline struct padded_key mask_of(size_t size)
+static inline struct padded_key prefix_mask(size_t size)
 {
     static const struct padded_key ones[2] = {
         {{UINT64_MAX, UINT64_MAX, UINT64_MAX, UINT64_MAX, UINT64_MAX, UINT64_MAX}}};
@@ -70,7 +71,7 @@ static inline struct padded_key mask_of(size_t size)
     return mask;
 }
 
-static uint8_t common_size(const struct padded_key *a, const struct padded_key *b)
+static uint8_t common_prefix_size(const struct padded_key *a, const struct padded_key *b)
 {
     for (unsigned i = 0; i < WORDS; i++) {
         uint64_t differs = le64toh(a->words[i] ^ b->words[i]);
@@ -82,9 +83,9 @@ static uint8_t common_size(const struct padded_key *a, const struct padded_key *
     return SUMMARY_KEY_SIZE;
 }
 
-static inline bool part_has(const struct summary_part *part, const struct padded_key *key)
+static inline bool part_covers_key(const struct summary_part *part, const struct padded_key *key)
 {
-    const struct padded_key mask = mask_of(part->size);
+    const struct padded_key mask = prefix_mask(part->prefix_size);
     uint64_t differs = 0;
 
 #pragma GCC unroll 8
@@ -94,7 +95,7 @@ static inline bool part_has(const struct summary_part *part, const struct padded
     return differs == 0;
 }
 
-static bool is_below(const struct padded_key *a, const struct padded_key *b)
+static bool padded_key_is_less(const struct padded_key *a, const struct padded_key *b)
 {
     for (unsigned i = 0; i < WORDS; i++) {
         if (a->words[i] != b->words[i]) {
@@ -110,104 +111,106 @@ static struct summary_table *table_new(void)
 {
     struct summary_table *t = mem_zalloc(sizeof *t);
 
-    t->depth = SUMMARY_KEY_SIZE;
+    t->hashed_prefix_size = SUMMARY_KEY_SIZE;
     return t;
 }
 
-void summary_done(struct summary *s)
+void summary_done(struct change_summary *s)
 {
     mem_free(s->table);
-    *s = (struct summary){0};
+    *s = (struct change_summary){0};
 }
 
-struct summary summary_copy(const struct summary *s)
+struct change_summary summary_copy(const struct change_summary *s)
 {
-    return (struct summary){s->since, s->count,
-                            s->table ? mem_dup(s->table, sizeof *s->table) : NULL};
+    return (struct change_summary){s->since_revision, s->parts_count,
+                                   s->table ? mem_dup(s->table, sizeof *s->table) : NULL};
 }
 
 /* Returns the index of the part that covers the key, or else of the first part above the key. */
-static uint32_t seek(const struct summary *s, const struct padded_key *key)
+static uint32_t seek_part_for_key(const struct change_summary *s, const struct padded_key *key)
 {
-    uint32_t low = 0, high = s->count;
+    uint32_t low = 0, high = s->parts_count;
 
     while (low < high) {
         uint32_t middle = (low + high) / 2;
 
-        if (is_below(key, &s->table->parts[middle].prefix)) {
+        if (padded_key_is_less(key, &s->table->parts[middle].prefix)) {
             high = middle;
         } else {
             low = middle + 1;
         }
     }
-    return low > 0 && part_has(&s->table->parts[low - 1], key) ? low - 1 : low;
+    return low > 0 && part_covers_key(&s->table->parts[low - 1], key) ? low - 1 : low;
 }
 
 static void merge_into_part(struct summary_part *part, const struct summary_part *next,
                             uint8_t common)
 {
-    part->size = (uint8_t)min_u64(common, part->size);
-    part->revision = max_u64(next->revision, part->revision);
-    memset((uint8_t *)&part->prefix + part->size, 0, sizeof part->prefix - part->size);
+    part->prefix_size = (uint8_t)min_u64(common, part->prefix_size);
+    part->last_change_revision = max_u64(next->last_change_revision, part->last_change_revision);
+    memset((uint8_t *)&part->prefix + part->prefix_size, 0,
+           sizeof part->prefix - part->prefix_size);
 }
 
 /* Merges neighbouring parts of a full table into their common prefixes. It frees at least a quarter
  * of the table, so that it is rarely needed. */
-static void merge(struct summary *s)
+static void merge_adjacent_parts(struct change_summary *s)
 {
     struct summary_table *t = s->table;
     uint8_t common[SUMMARY_PARTS_MAX]; /* length of the prefix shared with the previous part */
     uint32_t pairs[SUMMARY_KEY_SIZE + 1] = {0};
 
     for (uint32_t i = 1; i < SUMMARY_PARTS_MAX; i++) {
-        common[i] = common_size(&t->parts[i - 1].prefix, &t->parts[i].prefix);
+        common[i] = common_prefix_size(&t->parts[i - 1].prefix, &t->parts[i].prefix);
         pairs[common[i]]++;
     }
-    t->depth = SUMMARY_KEY_SIZE;
+    t->hashed_prefix_size = SUMMARY_KEY_SIZE;
     for (uint32_t merges = 0; merges < MERGES_MIN;) {
-        merges += pairs[--t->depth];
+        merges += pairs[--t->hashed_prefix_size];
     }
-    s->count = 1;
+    s->parts_count = 1;
     for (uint32_t i = 1; i < SUMMARY_PARTS_MAX; i++) {
-        if (common[i] >= t->depth) {
-            merge_into_part(&t->parts[s->count - 1], &t->parts[i], common[i]);
+        if (common[i] >= t->hashed_prefix_size) {
+            merge_into_part(&t->parts[s->parts_count - 1], &t->parts[i], common[i]);
         } else {
-            t->parts[s->count++] = t->parts[i];
+            t->parts[s->parts_count++] = t->parts[i];
         }
     }
 }
 
 /* Returns the index of the part that covers the key, and adds such a part if there is none. */
-__attribute__((noinline)) static uint16_t find_or_add_part(struct summary *s,
+__attribute__((noinline)) static uint16_t find_or_add_part(struct change_summary *s,
                                                            const struct padded_key *key)
 {
     struct summary_part *parts = s->table->parts;
 
-    if (s->count == SUMMARY_PARTS_MAX) {
-        merge(s);
+    if (s->parts_count == SUMMARY_PARTS_MAX) {
+        merge_adjacent_parts(s);
     }
-    uint32_t at = seek(s, key);
+    uint32_t at = seek_part_for_key(s, key);
 
-    if (at == s->count || !part_has(&parts[at], key)) {
-        memmove(&parts[at + 1], &parts[at], (s->count++ - at) * sizeof *parts);
-        parts[at] = (struct summary_part){.prefix = *key, .size = SUMMARY_KEY_SIZE};
+    if (at == s->parts_count || !part_covers_key(&parts[at], key)) {
+        memmove(&parts[at + 1], &parts[at], (s->parts_count++ - at) * sizeof *parts);
+        parts[at] = (struct summary_part){.prefix = *key, .prefix_size = SUMMARY_KEY_SIZE};
     }
     return (uint16_t)at;
 }
 
-static uint16_t *hint_of(struct summary_table *t, const struct padded_key *key)
+static uint16_t *search_cache_slot(struct summary_table *t, const struct padded_key *key)
 {
-    const struct padded_key mask = mask_of(t->depth);
+    const struct padded_key mask = prefix_mask(t->hashed_prefix_size);
     uint64_t hash = 0;
 
 #pragma GCC unroll 8
     for (size_t i = 0; i < WORDS; i++) {
         hash = (hash ^ (key->words[i] & mask.words[i])) * UINT64_C(0x9e3779b97f4a7c15);
     }
-    return &t->hints[hash >> (64 - HINT_BITS)];
+    return &t->search_cache[hash >> (64 - HINT_BITS)];
 }
 
-void summary_record(struct summary *s, const uint8_t *key, size_t key_size, uint64_t revision)
+void summary_record_change(struct change_summary *s, const uint8_t *key, size_t key_size,
+                           uint64_t revision)
 {
     struct padded_key cut;
 
@@ -215,50 +218,53 @@ void summary_record(struct summary *s, const uint8_t *key, size_t key_size, uint
     if (!s->table) {
         s->table = table_new();
     }
-    uint16_t *hint = hint_of(s->table, &cut);
+    uint16_t *hint = search_cache_slot(s->table, &cut);
 
-    if (*hint >= s->count || !part_has(&s->table->parts[*hint], &cut)) {
+    if (*hint >= s->parts_count || !part_covers_key(&s->table->parts[*hint], &cut)) {
         *hint = find_or_add_part(s, &cut);
     }
-    s->table->parts[*hint].revision = revision;
+    s->table->parts[*hint].last_change_revision = revision;
 }
 
 /* Returns the index of the first part above all keys of the span. */
-static uint32_t seek_end(const struct summary *s, const struct span *span)
+static uint32_t seek_part_after_span(const struct change_summary *s, const struct key_span *span)
 {
     if (span_is_endless(span)) {
-        return s->count;
+        return s->parts_count;
     }
     size_t size = span->end_size;
     const struct padded_key end =
-        size ? padded_key_of(span->end, size) : padded_key_of(span->key, span->key_size);
+        size ? make_padded_key(span->end, size) : make_padded_key(span->key, span->key_size);
     /* Otherwise a key of the span may equal the span's end after truncation. */
     bool is_excluded = size > 0 && size <= SUMMARY_KEY_SIZE && span->end[size - 1] != 0;
-    uint32_t at = seek(s, &end);
+    uint32_t at = seek_part_for_key(s, &end);
 
-    if (at == s->count) {
+    if (at == s->parts_count) {
         return at;
     }
     const struct summary_part *part = &s->table->parts[at];
 
-    return at + (is_excluded ? is_below(&part->prefix, &end) : part_has(part, &end));
+    return at +
+           (is_excluded ? padded_key_is_less(&part->prefix, &end) : part_covers_key(part, &end));
 }
 
-bool summary_is_unchanged_since(const struct summary *s, const struct span *span, uint64_t revision)
+bool summary_is_unchanged_since(const struct change_summary *s, const struct key_span *span,
+                                uint64_t revision)
 {
-    const struct padded_key first = padded_key_of(span->key, span->key_size);
+    const struct padded_key first = make_padded_key(span->key, span->key_size);
 
-    for (uint32_t at = seek(s, &first), end = seek_end(s, span); at < end; at++) {
-        if (s->table->parts[at].revision >= revision) {
+    for (uint32_t at = seek_part_for_key(s, &first), end = seek_part_after_span(s, span); at < end;
+         at++) {
+        if (s->table->parts[at].last_change_revision >= revision) {
             return false;
         }
     }
-    return revision >= s->since;
+    return revision >= s->since_revision;
 }
 
 /* Sorts the numbers in rising order. This is a Shell sort, because pure code may not call
  * qsort(). */
-static void sort(uint64_t *numbers, uint32_t count)
+static void sort_ascending(uint64_t *numbers, uint32_t count)
 {
     for (uint32_t step = 364; step > 0; step /= 3) {
         for (uint32_t i = step; i < count; i++) {
@@ -273,51 +279,52 @@ static void sort(uint64_t *numbers, uint32_t count)
     }
 }
 
-uint32_t summary_revisions(const struct summary *s, uint64_t out[SUMMARY_PARTS_MAX])
+uint32_t summary_list_revisions(const struct change_summary *s, uint64_t out[SUMMARY_PARTS_MAX])
 {
-    for (uint32_t i = 0; i < s->count; i++) {
-        out[i] = s->table->parts[i].revision;
+    for (uint32_t i = 0; i < s->parts_count; i++) {
+        out[i] = s->table->parts[i].last_change_revision;
     }
-    sort(out, s->count);
-    return s->count;
+    sort_ascending(out, s->parts_count);
+    return s->parts_count;
 }
 
 /* ---- As bytes ---- */
 
-void summary_encode(const struct summary *s, struct buf *out)
+void summary_encode(const struct change_summary *s, struct buf *out)
 {
-    buf_put_u64(out, s->since);
-    buf_put_u16(out, (uint16_t)s->count);
-    for (uint32_t i = 0; i < s->count; i++) {
+    buf_put_u64(out, s->since_revision);
+    buf_put_u16(out, (uint16_t)s->parts_count);
+    for (uint32_t i = 0; i < s->parts_count; i++) {
         const struct summary_part *part = &s->table->parts[i];
 
-        buf_put_u8(out, part->size);
-        buf_put(out, &part->prefix, part->size);
-        buf_put_u64(out, part->revision);
+        buf_put_u8(out, part->prefix_size);
+        buf_put(out, &part->prefix, part->prefix_size);
+        buf_put_u64(out, part->last_change_revision);
     }
 }
 
-static bool follows(const struct summary_part *before, const struct summary_part *part)
+static bool parts_are_in_order(const struct summary_part *before, const struct summary_part *part)
 {
-    return is_below(&before->prefix, &part->prefix) && !part_has(before, &part->prefix);
+    return padded_key_is_less(&before->prefix, &part->prefix) &&
+           !part_covers_key(before, &part->prefix);
 }
 
-struct summary summary_decode(struct cursor *in)
+struct change_summary summary_decode(struct cursor *in)
 {
-    struct summary s = {.since = cursor_u64(in), .table = table_new()};
+    struct change_summary s = {.since_revision = cursor_u64(in), .table = table_new()};
     uint16_t count = cursor_u16(in);
 
-    in->bad |= count > SUMMARY_PARTS_MAX;
-    while (s.count < count && !in->bad) {
+    in->has_overrun |= count > SUMMARY_PARTS_MAX;
+    while (s.parts_count < count && !in->has_overrun) {
         uint8_t size = cursor_u8(in);
         const uint8_t *prefix = cursor_bytes(in, size);
         uint64_t revision = cursor_u64(in);
-        struct summary_part *part = &s.table->parts[s.count];
+        struct summary_part *part = &s.table->parts[s.parts_count];
 
-        in->bad |= size > SUMMARY_KEY_SIZE;
-        if (!in->bad) {
-            *part = (struct summary_part){padded_key_of(prefix, size), revision, size};
-            in->bad = s.count++ > 0 && !follows(part - 1, part);
+        in->has_overrun |= size > SUMMARY_KEY_SIZE;
+        if (!in->has_overrun) {
+            *part = (struct summary_part){make_padded_key(prefix, size), revision, size};
+            in->has_overrun = s.parts_count++ > 0 && !parts_are_in_order(part - 1, part);
         }
     }
     return s;

@@ -2,22 +2,23 @@
 
 #include "base/mem.h"
 
-static int by_id(const struct timer *a, const struct timer *b)
+static int compare_by_id(const struct timer *a, const struct timer *b)
 {
     return TREE_ORDER(a->id, b->id);
 }
 
-static int by_time(const struct timer *a, const struct timer *b)
+static int compare_by_time(const struct timer *a, const struct timer *b)
 {
-    return a->at == b->at ? by_id(a, b) : TREE_ORDER(a->at, b->at);
+    return a->expires_at == b->expires_at ? compare_by_id(a, b)
+                                          : TREE_ORDER(a->expires_at, b->expires_at);
 }
 
 /* cppcheck-suppress unknownMacro */
-TREE_FUNCTIONS(timer_ids, timer, id_link, by_id)
-TREE_FUNCTIONS(timer_times, timer, time_link, by_time)
+TREE_FUNCTIONS(timer_ids, timer, id_link, compare_by_id)
+TREE_FUNCTIONS(timer_times, timer, time_link, compare_by_time)
 TREE_CLEAR(timer_ids, timer, id_link, mem_free)
 
-static struct timer *find(struct timer_ids ids, uint64_t id)
+static struct timer *find_timer(struct timer_ids ids, uint64_t id)
 {
     struct timer wanted = {.id = id};
 
@@ -26,43 +27,43 @@ static struct timer *find(struct timer_ids ids, uint64_t id)
 
 const struct timer *timers_find(const struct timers *t, uint64_t id)
 {
-    return find(t->ids, id);
+    return find_timer(t->tree_by_id, id);
 }
 
-const struct timer *timers_first(const struct timers *t)
+const struct timer *timers_earliest(const struct timers *t)
 {
-    struct timer_times times = t->times; /* the search changes nothing, but takes no const */
+    struct timer_times times = t->tree_by_time; /* the search changes nothing, but takes no const */
 
     return RB_MIN(timer_times, &times);
 }
 
 void timers_set(struct timers *t, uint64_t id, mono_ms at)
 {
-    struct timer *timer = find(t->ids, id);
+    struct timer *timer = find_timer(t->tree_by_id, id);
 
     if (timer) {
-        RB_REMOVE(timer_times, &t->times, timer);
+        RB_REMOVE(timer_times, &t->tree_by_time, timer);
     } else {
         timer = mem_dup(&(struct timer){.id = id}, sizeof *timer);
-        RB_INSERT(timer_ids, &t->ids, timer);
+        RB_INSERT(timer_ids, &t->tree_by_id, timer);
     }
-    timer->at = at;
-    RB_INSERT(timer_times, &t->times, timer);
+    timer->expires_at = at;
+    RB_INSERT(timer_times, &t->tree_by_time, timer);
 }
 
 void timers_remove(struct timers *t, uint64_t id)
 {
-    struct timer *timer = find(t->ids, id);
+    struct timer *timer = find_timer(t->tree_by_id, id);
 
     if (timer) {
-        RB_REMOVE(timer_times, &t->times, timer);
-        RB_REMOVE(timer_ids, &t->ids, timer);
+        RB_REMOVE(timer_times, &t->tree_by_time, timer);
+        RB_REMOVE(timer_ids, &t->tree_by_id, timer);
         mem_free(timer);
     }
 }
 
 void timers_clear(struct timers *t)
 {
-    timer_ids_clear(&t->ids);
-    RB_INIT(&t->times);
+    timer_ids_clear(&t->tree_by_id);
+    RB_INIT(&t->tree_by_time);
 }

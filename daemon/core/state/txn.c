@@ -29,8 +29,8 @@ enum {
 };
 
 static const struct op_shape {
-    unsigned fields, flags;
-    uint32_t value_max;
+    unsigned field_mask, allowed_flags;
+    uint32_t max_value_size;
 } shapes[] = {
     [STATE_OP_PUT] = {KEY | VALUE | ANY_LEASE,
                       STATE_PREVIOUS | STATE_IGNORE_VALUE | STATE_IGNORE_LEASE, STATE_VALUE_MAX},
@@ -43,34 +43,39 @@ static const struct op_shape {
 
 #define AT(field) offsetof(struct state_op, field)
 static const struct op_number_field {
-    unsigned field;
-    size_t at;
+    unsigned field_bit;
+    size_t offset;
     uint64_t min, max;
 } numbers[] = {
-    {ANY_LEASE, AT(lease), 0, STATE_LEASE_ID_MAX}, {LEASE, AT(lease), 1, STATE_LEASE_ID_MAX},
-    {TTL, AT(ttl_s), 1, STATE_TTL_MAX_S},          {GRANTED, AT(granted_by), 0, INT64_MAX},
-    {QUERY, AT(query.limit), 0, INT64_MAX},        {QUERY, AT(query.revision), 0, INT64_MAX},
-    {QUERY, AT(query.mod_min), 0, INT64_MAX},      {QUERY, AT(query.mod_max), 0, INT64_MAX},
-    {QUERY, AT(query.create_min), 0, INT64_MAX},   {QUERY, AT(query.create_max), 0, INT64_MAX},
+    {ANY_LEASE, AT(lease), 0, STATE_LEASE_ID_MAX},
+    {LEASE, AT(lease), 1, STATE_LEASE_ID_MAX},
+    {TTL, AT(ttl_s), 1, STATE_TTL_MAX_S},
+    {GRANTED, AT(max_grant_index), 0, INT64_MAX},
+    {QUERY, AT(query.limit), 0, INT64_MAX},
+    {QUERY, AT(query.revision), 0, INT64_MAX},
+    {QUERY, AT(query.min_mod_revision), 0, INT64_MAX},
+    {QUERY, AT(query.max_mod_revision), 0, INT64_MAX},
+    {QUERY, AT(query.min_create_revision), 0, INT64_MAX},
+    {QUERY, AT(query.max_create_revision), 0, INT64_MAX},
     {QUERY, AT(query.sort), 0, STATE_BY_VALUE},
 };
 enum { NUMBERS = sizeof numbers / sizeof *numbers };
 
-static uint64_t number_get(const struct state_op *op, const struct op_number_field *number)
+static uint64_t get_op_number(const struct state_op *op, const struct op_number_field *number)
 {
     uint64_t value;
 
-    memcpy(&value, (const uint8_t *)op + number->at, sizeof value);
+    memcpy(&value, (const uint8_t *)op + number->offset, sizeof value);
     return value;
 }
 
 void state_txn_init(struct state_txn *txn)
 {
-    txn->is_version_2 = false;
+    txn->forces_version_2 = false;
     txn->compares_count = txn->ops_count = txn->else_count = 0;
 }
 
-const struct state_op *state_txn_op(const struct state_txn *txn, uint32_t number)
+const struct state_op *state_txn_op_at(const struct state_txn *txn, uint32_t number)
 {
     return number < txn->ops_count ? &txn->ops[number] : &txn->else_ops[number - txn->ops_count];
 }
@@ -93,7 +98,7 @@ static int check_range(uint64_t value, uint64_t min, uint64_t max)
     return value > max ? -RD_ETOO_LARGE : 0;
 }
 
-static int compare_check(const struct state_compare *c)
+static int validate_compare(const struct state_compare *c)
 {
     if (c->type < STATE_COMPARE_MOD_REVISION || c->type > STATE_COMPARE_VALUE ||
         c->relation > STATE_NOT_EQUAL) {
@@ -105,53 +110,55 @@ static int compare_check(const struct state_compare *c)
     return c->type == STATE_COMPARE_TERM ? 0 : check_range(c->key_size, 1, STATE_KEY_MAX);
 }
 
-static int op_check(const struct state_op *op)
+static int validate_op(const struct state_op *op)
 {
-    if (op->type < STATE_OP_PUT || op->type > STATE_OP_TXN || op->flags & ~shapes[op->type].flags) {
+    if (op->type < STATE_OP_PUT || op->type > STATE_OP_TXN ||
+        op->flags & ~shapes[op->type].allowed_flags) {
         return -RD_EINVALID;
     }
     const struct op_shape *shape = &shapes[op->type];
-    int err = shape->fields & KEY ? check_range(op->key_size, 1, STATE_KEY_MAX) : 0;
+    int err = shape->field_mask & KEY ? check_range(op->key_size, 1, STATE_KEY_MAX) : 0;
 
-    if (err == 0 && shape->fields & END) {
+    if (err == 0 && shape->field_mask & END) {
         err = check_range(op->end_size, 0, STATE_END_MAX);
     }
-    if (err == 0 && shape->fields & VALUE) {
-        err = check_range(op->value_size, 0, shape->value_max);
+    if (err == 0 && shape->field_mask & VALUE) {
+        err = check_range(op->value_size, 0, shape->max_value_size);
     }
 #pragma GCC unroll 16
     for (const struct op_number_field *n = numbers; n < numbers + NUMBERS; n++) {
-        err =
-            !err && shape->fields & n->field ? check_range(number_get(op, n), n->min, n->max) : err;
+        err = !err && shape->field_mask & n->field_bit
+                  ? check_range(get_op_number(op, n), n->min, n->max)
+                  : err;
     }
     return err;
 }
 
-static bool counts_fit(uint32_t compares, uint32_t ops, uint32_t else_ops)
+static bool counts_are_within_limit(uint32_t compares, uint32_t ops, uint32_t else_ops)
 {
     return compares <= STATE_OPS_MAX && ops <= STATE_OPS_MAX && else_ops <= STATE_OPS_MAX;
 }
 
 /* ---- The lowest version that can express a valid element ---- */
 
-static bool is_long(uint16_t key_size, uint16_t end_size)
+static bool exceeds_short_key_limit(uint16_t key_size, uint16_t end_size)
 {
     return key_size > STATE_SHORT_KEY_MAX || end_size > STATE_SHORT_KEY_MAX + 1;
 }
 
-static unsigned compare_version(const struct state_compare *c)
+static unsigned min_version_for_compare(const struct state_compare *c)
 {
-    if (is_long(c->type == STATE_COMPARE_TERM ? 0 : c->key_size, c->end_size)) {
+    if (exceeds_short_key_limit(c->type == STATE_COMPARE_TERM ? 0 : c->key_size, c->end_size)) {
         return 3;
     }
     return c->type > STATE_COMPARE_TERM || c->relation != STATE_EQUAL || c->end_size > 0 ? 2 : 1;
 }
 
-static unsigned op_version(const struct state_op *op)
+static unsigned min_version_for_op(const struct state_op *op)
 {
-    const unsigned fields = shapes[op->type].fields;
+    const unsigned fields = shapes[op->type].field_mask;
 
-    if (is_long(fields & KEY ? op->key_size : 0, fields & END ? op->end_size : 0) ||
+    if (exceeds_short_key_limit(fields & KEY ? op->key_size : 0, fields & END ? op->end_size : 0) ||
         (op->type == STATE_OP_TXN && state_txn_version(op->value, op->value_size) == 3)) {
         return 3;
     }
@@ -161,18 +168,20 @@ static unsigned op_version(const struct state_op *op)
 
 /* ---- Encoding ---- */
 
-static int txn_check(const struct state_txn *txn, unsigned *version)
+static int validate_txn(const struct state_txn *txn, unsigned *version)
 {
-    int err = counts_fit(txn->compares_count, txn->ops_count, txn->else_count) ? 0 : -RD_ETOO_LARGE;
+    int err = counts_are_within_limit(txn->compares_count, txn->ops_count, txn->else_count)
+                  ? 0
+                  : -RD_ETOO_LARGE;
 
-    *version = txn->is_version_2 ? 2 : 1;
+    *version = txn->forces_version_2 ? 2 : 1;
     for (uint32_t i = 0; err == 0 && i < txn->compares_count; i++) {
-        err = compare_check(&txn->compares[i]);
-        *version = max_u32(*version, compare_version(&txn->compares[i]));
+        err = validate_compare(&txn->compares[i]);
+        *version = max_u32(*version, min_version_for_compare(&txn->compares[i]));
     }
     for (uint32_t i = 0; err == 0 && i < txn->ops_count + txn->else_count; i++) {
-        err = op_check(state_txn_op(txn, i));
-        *version = err ? 0 : max_u32(*version, op_version(state_txn_op(txn, i)));
+        err = validate_op(state_txn_op_at(txn, i));
+        *version = err ? 0 : max_u32(*version, min_version_for_op(state_txn_op_at(txn, i)));
     }
     return err;
 }
@@ -193,7 +202,7 @@ static void compare_encode(const struct state_compare *c, bool is_version_2, str
 {
     buf_put_u8(out, (uint8_t)c->type);
     put_key(out, c->key, c->type == STATE_COMPARE_TERM ? 0 : c->key_size);
-    buf_put_u64(out, c->number);
+    buf_put_u64(out, c->operand);
     if (is_version_2) {
         buf_put_u8(out, (uint8_t)c->relation);
         put_key(out, c->end, c->end_size);
@@ -203,7 +212,7 @@ static void compare_encode(const struct state_compare *c, bool is_version_2, str
 
 static void op_encode(const struct state_op *op, bool is_version_2, struct buf *out)
 {
-    unsigned fields = shapes[op->type].fields;
+    unsigned fields = shapes[op->type].field_mask;
 
     buf_put_u8(out, (uint8_t)op->type);
     if (fields & KEY) {
@@ -221,8 +230,8 @@ static void op_encode(const struct state_op *op, bool is_version_2, struct buf *
     }
 #pragma GCC unroll 16
     for (const struct op_number_field *n = numbers; n < numbers + NUMBERS; n++) {
-        if (fields & n->field) {
-            buf_put_u64(out, number_get(op, n));
+        if (fields & n->field_bit) {
+            buf_put_u64(out, get_op_number(op, n));
         }
     }
 }
@@ -231,7 +240,7 @@ int state_txn_encode(const struct state_txn *txn, struct buf *out)
 {
     const size_t start = out->size, limit = start + STATE_REQUEST_MAX;
     unsigned version;
-    int err = txn_check(txn, &version);
+    int err = validate_txn(txn, &version);
 
     if (err) {
         return err;
@@ -244,7 +253,7 @@ int state_txn_encode(const struct state_txn *txn, struct buf *out)
         compare_encode(&txn->compares[i], version > 1, out);
     }
     for (uint32_t i = 0; i < txn->ops_count + txn->else_count && out->size <= limit; i++) {
-        op_encode(state_txn_op(txn, i), version > 1, out);
+        op_encode(state_txn_op_at(txn, i), version > 1, out);
     }
     if (out->size > limit) {
         out->size = start;
@@ -253,7 +262,7 @@ int state_txn_encode(const struct state_txn *txn, struct buf *out)
     return 0;
 }
 
-struct blob *state_txn_blob(const struct state_txn *txn)
+struct blob *state_txn_to_blob(const struct state_txn *txn)
 {
     struct buf bytes = BUF_INIT;
 
@@ -263,30 +272,30 @@ struct blob *state_txn_blob(const struct state_txn *txn)
     return blob;
 }
 
-struct blob *state_txn_of(const struct state_compare *compare, const struct state_op *op)
+struct blob *state_txn_encode_single(const struct state_compare *compare, const struct state_op *op)
 {
     struct state_txn txn;
 
     state_txn_init(&txn);
-    txn.is_version_2 = true;
+    txn.forces_version_2 = true;
     if (compare) {
         txn.compares[txn.compares_count++] = *compare;
     }
     if (op) {
         txn.ops[txn.ops_count++] = *op;
     }
-    return state_txn_blob(&txn);
+    return state_txn_to_blob(&txn);
 }
 
 /* ---- Decoding: after the end of the bytes, the cursor returns zeros ---- */
 
-static const uint8_t *take_key(struct cursor *c, uint16_t *size)
+static const uint8_t *read_key(struct cursor *c, uint16_t *size)
 {
     *size = cursor_u16(c);
     return cursor_bytes(c, *size);
 }
 
-static const uint8_t *take_value(struct cursor *c, uint32_t *size)
+static const uint8_t *read_value(struct cursor *c, uint32_t *size)
 {
     *size = cursor_u32(c);
     return cursor_bytes(c, *size);
@@ -295,18 +304,18 @@ static const uint8_t *take_value(struct cursor *c, uint32_t *size)
 static int compare_decode(struct cursor *c, bool is_version_2, struct state_compare *out)
 {
     *out = (struct state_compare){.type = (enum state_compare_type)cursor_u8(c)};
-    out->key = take_key(c, &out->key_size);
-    out->number = cursor_u64(c);
+    out->key = read_key(c, &out->key_size);
+    out->operand = cursor_u64(c);
     if (is_version_2) {
         out->relation = (enum state_relation)cursor_u8(c);
-        out->end = take_key(c, &out->end_size);
-        out->value = take_value(c, &out->value_size);
+        out->end = read_key(c, &out->end_size);
+        out->value = read_value(c, &out->value_size);
     }
     if ((!is_version_2 && out->type > STATE_COMPARE_TERM) ||
         (out->type == STATE_COMPARE_TERM && out->key_size > 0)) {
         return -RD_EINVALID;
     }
-    return compare_check(out);
+    return validate_compare(out);
 }
 
 static int op_decode(struct cursor *c, bool is_version_2, struct state_op *out)
@@ -315,22 +324,22 @@ static int op_decode(struct cursor *c, bool is_version_2, struct state_op *out)
     if (out->type > (is_version_2 ? STATE_OP_TXN : STATE_OP_DELETE)) {
         return -RD_EINVALID;
     }
-    unsigned fields = shapes[out->type].fields;
+    unsigned fields = shapes[out->type].field_mask;
 
-    out->key = fields & KEY ? take_key(c, &out->key_size) : NULL;
-    out->value = fields & VALUE ? take_value(c, &out->value_size) : NULL;
+    out->key = fields & KEY ? read_key(c, &out->key_size) : NULL;
+    out->value = fields & VALUE ? read_value(c, &out->value_size) : NULL;
     if (is_version_2) {
         out->flags = cursor_u8(c);
-        out->end = fields & END ? take_key(c, &out->end_size) : NULL;
+        out->end = fields & END ? read_key(c, &out->end_size) : NULL;
 #pragma GCC unroll 16
         for (const struct op_number_field *n = numbers; n < numbers + NUMBERS; n++) {
-            if (fields & n->field) {
+            if (fields & n->field_bit) {
                 uint64_t value = cursor_u64(c);
-                memcpy((uint8_t *)out + n->at, &value, sizeof value);
+                memcpy((uint8_t *)out + n->offset, &value, sizeof value);
             }
         }
     }
-    return op_check(out);
+    return validate_op(out);
 }
 
 int state_txn_decode(const void *data, size_t size, struct state_txn *txn)
@@ -342,25 +351,27 @@ int state_txn_decode(const void *data, size_t size, struct state_txn *txn)
     uint32_t ops = cursor_u16(&c);
     uint32_t else_ops = cursor_u16(&c);
 
-    if (c.bad || state_txn_version(data, size) == 0) {
+    if (c.has_overrun || state_txn_version(data, size) == 0) {
         return -RD_EINVALID;
     }
-    int err = size <= STATE_REQUEST_MAX && counts_fit(compares, ops, else_ops) ? 0 : -RD_ETOO_LARGE;
+    int err = size <= STATE_REQUEST_MAX && counts_are_within_limit(compares, ops, else_ops)
+                  ? 0
+                  : -RD_ETOO_LARGE;
     for (uint32_t i = 0; i < compares && err == 0; i++) {
         err = compare_decode(&c, is_version_2, &txn->compares[i]);
-        needed = max_u32(needed, compare_version(&txn->compares[i]));
+        needed = max_u32(needed, min_version_for_compare(&txn->compares[i]));
     }
     for (uint32_t i = 0; i < ops + else_ops && err == 0; i++) {
         struct state_op *op = i < ops ? &txn->ops[i] : &txn->else_ops[i - ops];
 
         err = op_decode(&c, is_version_2, op);
-        needed = err || c.bad ? needed : max_u32(needed, op_version(op));
+        needed = err || c.has_overrun ? needed : max_u32(needed, min_version_for_op(op));
     }
     err = !err && needed > version ? -RD_ETOO_LARGE : err;
-    if (err || c.bad || c.left > 0 || (version == 3 && needed < 3)) {
+    if (err || c.has_overrun || c.left > 0 || (version == 3 && needed < 3)) {
         return err ? err : -RD_EINVALID;
     }
-    txn->is_version_2 = is_version_2;
+    txn->forces_version_2 = is_version_2;
     txn->compares_count = compares;
     txn->ops_count = ops;
     txn->else_count = else_ops;

@@ -51,7 +51,7 @@ struct state_compare { /* holds if "found `relation` number" is true for each ke
     const uint8_t *key, *end;
     uint16_t key_size, end_size;
     enum state_relation relation;
-    uint64_t number;      /* is compared as a signed number, as in etcd */
+    uint64_t operand;     /* is compared as a signed number, as in etcd */
     const uint8_t *value; /* VALUE: instead of the number */
     uint32_t value_size;
 };
@@ -83,9 +83,9 @@ enum state_op_flag {
 
 enum state_sort { STATE_BY_KEY, STATE_BY_VERSION, STATE_BY_CREATE, STATE_BY_MOD, STATE_BY_VALUE };
 
-struct state_query { /* 0 means no limit, the present, and no filter */
+struct state_range_query { /* 0 means no limit, the present, and no filter */
     uint64_t limit, revision;
-    uint64_t mod_min, mod_max, create_min, create_max;
+    uint64_t min_mod_revision, max_mod_revision, min_create_revision, max_create_revision;
     uint64_t sort; /* enum state_sort; equal ones stay in the ascending order of their keys */
 };
 
@@ -100,12 +100,12 @@ struct state_op { /* fields that its type does not have are ignored */
     uint64_t ttl_s;       /* GRANT */
     /* REVOKE: only a lease that was granted by the entry with this index or an earlier one, because
      * its id may be granted again. 0: any */
-    uint64_t granted_by;
-    struct state_query query; /* RANGE */
+    uint64_t max_grant_index;
+    struct state_range_query query; /* RANGE */
 };
 
 struct state_txn {
-    bool is_version_2; /* even if version 1 could express it */
+    bool forces_version_2; /* even if version 1 could express it */
     uint32_t compares_count, ops_count, else_count;
     struct state_compare compares[STATE_OPS_MAX];
     struct state_op ops[STATE_OPS_MAX];      /* if every compare holds */
@@ -122,10 +122,11 @@ int state_txn_encode(const struct state_txn *txn, struct buf *out);
 int state_txn_decode(const void *data, size_t size, struct state_txn *txn);
 
 /* Encodes a valid transaction (asserted). The caller gets one reference. */
-struct blob *state_txn_blob(const struct state_txn *txn);
+struct blob *state_txn_to_blob(const struct state_txn *txn);
 /* Encodes a transaction of one compare and one operation, in version 2 or higher. Each may be NULL.
  * The caller gets one reference. */
-struct blob *state_txn_of(const struct state_compare *compare, const struct state_op *op);
+struct blob *state_txn_encode_single(const struct state_compare *compare,
+                                     const struct state_op *op);
 
 /* Returns the version of an encoded transaction, 1 to 3, or 0 if this raftd does not know it. The
  * other bytes are not checked. */
@@ -133,6 +134,6 @@ unsigned state_txn_version(const void *data, size_t size);
 
 /* Returns the operation with this index, counting first the success branch and then the else
  * branch. */
-const struct state_op *state_txn_op(const struct state_txn *txn, uint32_t number);
+const struct state_op *state_txn_op_at(const struct state_txn *txn, uint32_t number);
 
 #endif

@@ -11,16 +11,16 @@ struct txn_walk {
     uint32_t depth; /* levels in use; set it to 0 to begin again */
     struct walk_level {
         struct state_txn *txn;
-        uint32_t next, end; /* numbers for state_txn_op() */
+        uint32_t next_op, end_op; /* numbers for state_txn_op_at() */
     } levels[STATE_DEPTH_MAX];
 };
 
-/* Decodes a transaction into `*txn` and descends into it, so that walk_next() returns the
+/* Decodes a transaction into `*txn` and descends into it, so that walk_next_op() returns the
  * operations of both its branches next. Returns 0 or a negative code. */
-int walk_enter(struct txn_walk *w, const void *data, size_t size, const struct state_txn **txn);
-void walk_choose(struct txn_walk *w,
-                 bool compares_hold);                 /* limits the current level to one branch */
-const struct state_op *walk_next(struct txn_walk *w); /* NULL: there are no more */
+int walk_enter_txn(struct txn_walk *w, const void *data, size_t size, const struct state_txn **txn);
+void walk_choose_branch(struct txn_walk *w,
+                        bool compares_hold); /* limits the current level to one branch */
+const struct state_op *walk_next_op(struct txn_walk *w); /* NULL: there are no more */
 void walk_done(struct txn_walk *w);
 
 enum {
@@ -41,17 +41,18 @@ enum state_growth {
 struct state_txn_effects { /* what a transaction may do, in any branch */
     bool writes;
     bool
-        grows; /* it may make the state larger, by more than the few internal keys of internal_keys.h */
-    bool revokes;
-    enum state_growth growth;
+        may_grow_state; /* it may make the state larger, by more than the few internal keys of internal_keys.h */
+    bool revokes_lease;
+    enum state_growth growth_kind;
 };
 
 /* Validates all levels of an encoded transaction, including the limits that they share, and
  * describes in `out` what it may do. Returns 0 or a negative code. */
 int state_txn_inspect(const void *data, size_t size, struct state_txn_effects *out);
 /* Validates and describes a transaction like state_txn_inspect(), using the memory of `w`. After
- * success, walk_again() enters that transaction without decoding it again. */
-int walk_inspect(struct txn_walk *w, const void *data, size_t size, struct state_txn_effects *out);
-const struct state_txn *walk_again(struct txn_walk *w);
+ * success, walk_restart() enters that transaction without decoding it again. */
+int walk_inspect_txn(struct txn_walk *w, const void *data, size_t size,
+                     struct state_txn_effects *out);
+const struct state_txn *walk_restart(struct txn_walk *w);
 
 #endif

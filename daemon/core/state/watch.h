@@ -21,20 +21,20 @@
 struct watch;
 
 struct watch_options {
-    struct span span; /* is copied */
-    uint64_t start;   /* the first revision, which may be in the future; 0: the next one */
+    struct key_span span;    /* is copied */
+    uint64_t start_revision; /* the first revision, which may be in the future; 0: the next one */
     bool no_puts, no_deletes;
-    bool needs_deleted; /* it is cancelled at a delete whose previous version is not known */
+    bool needs_deleted_value; /* it is cancelled at a delete whose previous version is not known */
     /* The span is the single key NAME/, and stands for the candidates of the lock NAME
      * (state_lock_queue). For the filters, a put that takes a key out of the queue is a delete.
      * Such a watch is only for waking up: after a snapshot it is ready, but its events may lack a
      * key that has left the queue. */
-    bool is_lock_queue;
-    uint64_t token; /* chosen by the owner, and returned by watch_take_ready() */
+    bool watches_lock_queue;
+    uint64_t owner_token; /* chosen by the owner, and returned by watch_take_ready() */
 };
 
-/* Opens a watch and returns it. This cannot fail: if `start` is too old, watch_read() returns
- * WATCH_CANCELLED. */
+/* Opens a watch and returns it. This cannot fail: if `start_revision` is too old, watch_read()
+ * returns WATCH_CANCELLED. */
 struct watch *watch_open(struct watch_set *set, const struct watch_options *options);
 void watch_close(struct watch *w); /* NULL is allowed */
 uint32_t watch_count(const struct watch_set *set);
@@ -50,7 +50,7 @@ struct watch_event { /* borrows until the state changes */
     struct state_kv previous; /* version 0: there was none, or it is not known */
 };
 
-enum watch_found {
+enum watch_read_result {
     WATCH_EVENT,
     WATCH_IDLE,
     WATCH_LATER,     /* the budget is used up. The watch is ready again, after the others */
@@ -59,10 +59,10 @@ enum watch_found {
 
 /* Reads the watch's next event into `*event`, or returns why there is none. Each change that is
  * examined takes 1 from `*budget`. */
-enum watch_found watch_read(struct watch *w, uint64_t *budget, struct watch_event *event);
+enum watch_read_result watch_read(struct watch *w, uint64_t *budget, struct watch_event *event);
 /* Returns the revision up to which the watch has read all events. Some events of the next revision
  * may have been read, too. */
-uint64_t watch_revision(const struct watch *w);
+uint64_t watch_progress_revision(const struct watch *w);
 /* where a new watch can start after WATCH_CANCELLED */
 uint64_t watch_restart_revision(const struct watch *w);
 
@@ -73,6 +73,6 @@ void watch_set_free(struct watch_set *set);
 void watch_set_notify(struct watch_set *set); /* after each history_add() */
 /* Moves all watches to another state, which has the same history or one with a later newest
  * revision. The old history must still exist. */
-void watch_set_move(struct watch_set *set, const struct state *state);
+void watch_set_move_to_state(struct watch_set *set, const struct state *state);
 
 #endif

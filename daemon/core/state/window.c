@@ -22,21 +22,22 @@ struct window_slot {
     struct state_result result;
 };
 
-struct window {
+struct request_window {
     uint32_t node;
     uint32_t slots_count; /* power of two; every remembered seq is below floor + slots_count */
     uint64_t incarnation;
-    uint64_t floor; /* never decreases within an incarnation; no result below it is remembered */
-    uint64_t hash;  /* of the three fields above: their part of the digest */
+    uint64_t
+        lowest_kept_seq; /* never decreases within an incarnation; no result below it is remembered */
+    uint64_t hash;       /* of the three fields above: their part of the digest */
     struct window_slot *slots;
 };
 
-void window_set_init(struct window_set *set)
+void window_set_init(struct request_window_set *set)
 {
-    *set = (struct window_set){0};
+    *set = (struct request_window_set){0};
 }
 
-void window_set_done(struct window_set *set)
+void window_set_done(struct request_window_set *set)
 {
     for (uint32_t i = 0; i < set->count; i++) {
         mem_free(set->windows[i]->slots);
@@ -48,13 +49,13 @@ void window_set_done(struct window_set *set)
 
 /* ---- Finding ---- */
 
-static struct window_slot *slot_at(const struct window *w, uint64_t seq)
+static struct window_slot *slot_for_seq(const struct request_window *w, uint64_t seq)
 {
     return &w->slots[seq & (w->slots_count - 1)];
 }
 
 /* Returns the index of the first window with this node id or a higher one. */
-static uint32_t set_position(const struct window_set *set, uint32_t node)
+static uint32_t window_index_for_node(const struct request_window_set *set, uint32_t node)
 {
     uint32_t low = 0, high = set->count;
 
@@ -70,57 +71,61 @@ static uint32_t set_position(const struct window_set *set, uint32_t node)
     return low;
 }
 
-static struct window *set_find(const struct window_set *set, uint32_t node)
+static struct request_window *find_node_window(const struct request_window_set *set, uint32_t node)
 {
-    uint32_t at = set_position(set, node);
+    uint32_t at = window_index_for_node(set, node);
 
     return at < set->count && set->windows[at]->node == node ? set->windows[at] : NULL;
 }
 
 /* Returns true if a node can have made this request id. A floor above the seq is valid, and means
  * that the request is late. */
-static bool id_is_valid(const struct request_id *id)
+static bool request_id_is_valid(const struct request_id *id)
 {
-    return id->seq > 0 && (id->floor > id->seq || id->seq - id->floor < STATE_WINDOW_MAX);
+    return id->seq > 0 && (id->lowest_pending_seq > id->seq ||
+                           id->seq - id->lowest_pending_seq < STATE_WINDOW_MAX);
 }
 
-enum window_decision window_check(const struct window_set *set, const struct request_id *id,
-                                  struct state_result *first)
+enum request_dedup_result window_classify_request(const struct request_window_set *set,
+                                                  const struct request_id *id,
+                                                  struct state_result *first)
 {
-    const struct window *w = set_find(set, id->node);
+    const struct request_window *w = find_node_window(set, id->origin_node);
 
-    if (!id_is_valid(id)) {
+    if (!request_id_is_valid(id)) {
         return WINDOW_INVALID;
     }
     if (w && id->incarnation < w->incarnation) {
         return WINDOW_DROPPED;
     }
-    if (id->seq < id->floor) {
+    if (id->seq < id->lowest_pending_seq) {
         return WINDOW_DROPPED;
     }
     if (!w || id->incarnation > w->incarnation) {
         return WINDOW_NEW;
     }
-    if (id->seq < w->floor) {
+    if (id->seq < w->lowest_kept_seq) {
         return WINDOW_DROPPED;
     }
-    const struct window_slot *slot = slot_at(w, id->seq);
+    const struct window_slot *slot = slot_for_seq(w, id->seq);
     if (slot->seq != id->seq) {
         return WINDOW_NEW;
     }
     *first = slot->result;
-    first->repeated = true;
+    first->is_duplicate = true;
     return WINDOW_REPEATED;
 }
 
 /* ---- Changing ---- */
 
-static uint64_t window_hash(const struct window *w)
+static uint64_t window_hash(const struct request_window *w)
 {
-    return hash64_mix(hash64_mix(hash64_mix(WINDOW_SEED, w->node), w->incarnation), w->floor);
+    return hash64_mix(hash64_mix(hash64_mix(WINDOW_SEED, w->node), w->incarnation),
+                      w->lowest_kept_seq);
 }
 
-static uint64_t slot_hash(const struct window *w, uint64_t seq, const struct state_result *r)
+static uint64_t slot_hash(const struct request_window *w, uint64_t seq,
+                          const struct state_result *r)
 {
     uint64_t hash = hash64_mix(SLOT_SEED + r->succeeded, w->node);
 
@@ -133,10 +138,11 @@ static uint64_t slot_hash(const struct window *w, uint64_t seq, const struct sta
     return hash64_mix(hash, r->actual);
 }
 
-static struct window *set_insert(struct window_set *set, const struct request_id *id)
+static struct request_window *insert_node_window(struct request_window_set *set,
+                                                 const struct request_id *id)
 {
-    uint32_t at = set_position(set, id->node);
-    struct window *w = mem_zalloc(sizeof *w);
+    uint32_t at = window_index_for_node(set, id->origin_node);
+    struct request_window *w = mem_zalloc(sizeof *w);
 
     if (set->count == set->capacity) {
         set->capacity = set->capacity ? set->capacity * 2 : 4;
@@ -147,7 +153,7 @@ static struct window *set_insert(struct window_set *set, const struct request_id
     memmove(&set->windows[at + 1], &set->windows[at], (set->count - at) * sizeof *set->windows);
     set->windows[at] = w;
     set->count++;
-    w->node = id->node;
+    w->node = id->origin_node;
     w->incarnation = id->incarnation;
     w->slots_count = SLOTS_MIN;
     w->slots = mem_zalloc(SLOTS_MIN * sizeof *w->slots);
@@ -156,7 +162,8 @@ static struct window *set_insert(struct window_set *set, const struct request_id
     return w;
 }
 
-static void window_reset(struct window_set *set, struct window *w, uint64_t incarnation)
+static void window_reset(struct request_window_set *set, struct request_window *w,
+                         uint64_t incarnation)
 {
     for (uint32_t i = 0; i < w->slots_count; i++) {
         if (w->slots[i].seq) {
@@ -165,72 +172,74 @@ static void window_reset(struct window_set *set, struct window *w, uint64_t inca
     }
     memset(w->slots, 0, w->slots_count * sizeof *w->slots);
     w->incarnation = incarnation;
-    w->floor = 0;
+    w->lowest_kept_seq = 0;
 }
 
-static void window_raise_floor(struct window_set *set, struct window *w, uint64_t floor)
+static void window_drop_old_results(struct request_window_set *set, struct request_window *w,
+                                    uint64_t floor)
 {
-    if (floor <= w->floor) {
+    if (floor <= w->lowest_kept_seq) {
         return;
     }
     /* All remembered results are within slots_count above the old floor. */
-    uint64_t steps = min_u64(floor - w->floor, w->slots_count);
+    uint64_t steps = min_u64(floor - w->lowest_kept_seq, w->slots_count);
     for (uint64_t i = 0; i < steps; i++) {
-        struct window_slot *slot = slot_at(w, w->floor + i);
+        struct window_slot *slot = slot_for_seq(w, w->lowest_kept_seq + i);
 
         if (slot->seq) {
             set->digest -= slot->hash;
             slot->seq = 0;
         }
     }
-    w->floor = floor;
+    w->lowest_kept_seq = floor;
 }
 
-static void window_grow(struct window *w, uint64_t seq)
+static void window_grow(struct request_window *w, uint64_t seq)
 {
     uint32_t count = w->slots_count;
 
-    while (seq - w->floor >= count) {
+    while (seq - w->lowest_kept_seq >= count) {
         count *= 2;
     }
     rd_assert(count <= STATE_WINDOW_MAX);
     if (count == w->slots_count) {
         return;
     }
-    struct window old = *w;
+    struct request_window old = *w;
     w->slots_count = count;
     w->slots = mem_zalloc(count * sizeof *w->slots);
     for (uint32_t i = 0; i < old.slots_count; i++) {
         if (old.slots[i].seq) {
-            *slot_at(w, old.slots[i].seq) = old.slots[i];
+            *slot_for_seq(w, old.slots[i].seq) = old.slots[i];
         }
     }
     mem_free(old.slots);
 }
 
 /* Moves the window to the request's incarnation and floor. */
-static struct window *window_advance(struct window_set *set, const struct request_id *id)
+static struct request_window *window_advance_to_request(struct request_window_set *set,
+                                                        const struct request_id *id)
 {
-    struct window *w = set_find(set, id->node);
+    struct request_window *w = find_node_window(set, id->origin_node);
 
     if (!w) {
-        w = set_insert(set, id);
+        w = insert_node_window(set, id);
     }
     if (id->incarnation > w->incarnation) {
         window_reset(set, w, id->incarnation);
     }
-    window_raise_floor(set, w, id->floor);
+    window_drop_old_results(set, w, id->lowest_pending_seq);
     set->digest -= w->hash;
     w->hash = window_hash(w);
     set->digest += w->hash;
     return w;
 }
 
-static void window_set_slot(struct window_set *set, struct window *w, uint64_t seq,
-                            const struct state_result *result)
+static void window_store_result(struct request_window_set *set, struct request_window *w,
+                                uint64_t seq, const struct state_result *result)
 {
     window_grow(w, seq);
-    struct window_slot *slot = slot_at(w, seq);
+    struct window_slot *slot = slot_for_seq(w, seq);
 
     rd_assert(slot->seq == 0);
     slot->seq = seq;
@@ -239,25 +248,26 @@ static void window_set_slot(struct window_set *set, struct window *w, uint64_t s
     set->digest += slot->hash;
 }
 
-uint64_t window_add(struct window_set *set, const struct request_id *id,
-                    const struct state_result *result)
+uint64_t window_add_result(struct request_window_set *set, const struct request_id *id,
+                           const struct state_result *result)
 {
-    rd_assert(id_is_valid(id) && id->seq >= id->floor && !result->repeated);
-    struct window *w = window_advance(set, id);
+    rd_assert(request_id_is_valid(id) && id->seq >= id->lowest_pending_seq &&
+              !result->is_duplicate);
+    struct request_window *w = window_advance_to_request(set, id);
 
-    rd_assert(w->incarnation == id->incarnation && id->seq >= w->floor);
-    window_set_slot(set, w, id->seq, result);
-    return w->floor;
+    rd_assert(w->incarnation == id->incarnation && id->seq >= w->lowest_kept_seq);
+    window_store_result(set, w, id->seq, result);
+    return w->lowest_kept_seq;
 }
 
-bool window_forget(struct window_set *set, uint32_t node)
+bool window_forget_node(struct request_window_set *set, uint32_t node)
 {
-    uint32_t at = set_position(set, node);
+    uint32_t at = window_index_for_node(set, node);
 
     if (at == set->count || set->windows[at]->node != node) {
         return false;
     }
-    struct window *w = set->windows[at];
+    struct request_window *w = set->windows[at];
     window_reset(set, w, 0);
     set->digest -= w->hash;
     set->count--;
@@ -268,23 +278,23 @@ bool window_forget(struct window_set *set, uint32_t node)
     return true;
 }
 
-int window_restore(struct window_set *set, const struct request_id *id,
-                   const struct state_result *result)
+int window_restore_result(struct request_window_set *set, const struct request_id *id,
+                          const struct state_result *result)
 {
-    if (!id_is_valid(id) || id->seq < id->floor) {
+    if (!request_id_is_valid(id) || id->seq < id->lowest_pending_seq) {
         return -RD_ECORRUPT;
     }
-    const struct window *known = set_find(set, id->node);
+    const struct request_window *known = find_node_window(set, id->origin_node);
     if (known && id->incarnation < known->incarnation) {
         return 0;
     }
-    struct window *w = window_advance(set, id);
-    if (id->seq < w->floor) {
+    struct request_window *w = window_advance_to_request(set, id);
+    if (id->seq < w->lowest_kept_seq) {
         return 0;
     }
-    if (slot_at(w, id->seq)->seq == id->seq) {
+    if (slot_for_seq(w, id->seq)->seq == id->seq) {
         return -RD_ECORRUPT;
     }
-    window_set_slot(set, w, id->seq, result);
+    window_store_result(set, w, id->seq, result);
     return 0;
 }

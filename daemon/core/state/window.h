@@ -18,19 +18,19 @@
 
 #include "core/state/state.h"
 
-struct window;
+struct request_window;
 
-struct window_set {
-    struct window **windows; /* in ascending order of node ids */
+struct request_window_set {
+    struct request_window **windows; /* in ascending order of node ids */
     uint32_t count, capacity;
     uint64_t digest; /* sum of the hashes of windows and results, so their order does not matter */
 };
 
-void window_set_init(struct window_set *set);
-void window_set_done(struct window_set *set);
+void window_set_init(struct request_window_set *set);
+void window_set_done(struct request_window_set *set);
 
-enum window_decision {
-    WINDOW_NEW,      /* apply it, then window_add() */
+enum request_dedup_result {
+    WINDOW_NEW,      /* apply it, then window_add_result() */
     WINDOW_REPEATED, /* `first` is the earlier result, with `repeated` set */
     WINDOW_DROPPED,  /* answer -RD_EUNKNOWN_OUTCOME */
     WINDOW_INVALID,  /* answer -RD_EINVALID */
@@ -38,21 +38,22 @@ enum window_decision {
 
 /* Returns whether a request is new, repeated, too old or invalid, and changes nothing. `*first` is
  * set only for WINDOW_REPEATED. */
-enum window_decision window_check(const struct window_set *set, const struct request_id *id,
-                                  struct state_result *first);
+enum request_dedup_result window_classify_request(const struct request_window_set *set,
+                                                  const struct request_id *id,
+                                                  struct state_result *first);
 
-/* Remembers the result of a request that window_check() called NEW (asserted). Forgets results
- * below the new floor, and returns that floor. */
-uint64_t window_add(struct window_set *set, const struct request_id *id,
-                    const struct state_result *result);
+/* Remembers the result of a request that window_classify_request() called NEW (asserted). Forgets
+ * results below the new floor, and returns that floor. */
+uint64_t window_add_result(struct request_window_set *set, const struct request_id *id,
+                           const struct state_result *result);
 
 /* Forgets all remembered results of a node. Returns false if the node had no window. */
-bool window_forget(struct window_set *set, uint32_t node);
+bool window_forget_node(struct request_window_set *set, uint32_t node);
 
-/* Restores a remembered result, in any order. `id->floor` is what window_add() returned for it.
- * Outdated results (below the floor, or of an earlier incarnation) are ignored. -RD_ECORRUPT:
+/* Restores a remembered result, in any order. `id->floor` is what window_add_result() returned for
+ * it. Outdated results (below the floor, or of an earlier incarnation) are ignored. -RD_ECORRUPT:
  * not valid, or restored twice. */
-int window_restore(struct window_set *set, const struct request_id *id,
-                   const struct state_result *result);
+int window_restore_result(struct request_window_set *set, const struct request_id *id,
+                          const struct state_result *result);
 
 #endif

@@ -33,10 +33,10 @@ enum {
 #define ADMIN_EVERY_MS_MIN UINT64_C(1000)
 #define ADMIN_EVERY_MS_MAX (366 * UINT64_C(86400000))
 
-struct admin_run { /* a run of a job of `raftctl once` */
-    uint64_t id;   /* 0: the request has no run */
-    uint64_t every_ms, fired_ms, elapsed_ms;
-    uint32_t status;
+struct admin_job_run { /* a run of a job of `raftctl once` */
+    uint64_t id;       /* 0: the request has no run */
+    uint64_t period_ms, timer_fired_ms, elapsed_ms;
+    uint32_t exit_status;
     bool retry, not_started, monthly;
 };
 
@@ -45,13 +45,13 @@ enum { ADMIN_ETAGS_MAX = 8 };
 /* The revisions that an HTTP If-Match or If-None-Match header lists. They are not sent over the
  * admin socket. */
 struct admin_etags {
-    bool is_given, matches_any; /* matches_any: the header matches every revision */
+    bool is_header_present, matches_any; /* matches_any: the header matches every revision */
     uint8_t count;
     uint64_t revisions[ADMIN_ETAGS_MAX];
 };
 
-struct admin_conditions {
-    struct admin_etags match, none_match;
+struct admin_http_preconditions {
+    struct admin_etags if_match, if_none_match;
 };
 
 struct admin_request {
@@ -61,66 +61,68 @@ struct admin_request {
     uint32_t timeout_ms;
     struct blob *key;   /* NULL: none */
     struct blob *value; /* NULL: none */
-    bool if_revision_set, fence_set, after_set, stale;
+    bool has_if_revision, has_fence, has_start_after, allow_stale_read;
     uint64_t if_revision;
-    struct admin_conditions *conditions; /* owned; NULL: none */
+    struct admin_http_preconditions *http_preconditions; /* owned; NULL: none */
     uint64_t fence;
-    struct blob *lock;  /* the lock that `fence` belongs to; NULL: `fence` is a term */
-    uint64_t limit;     /* list: the maximum number of keys; 0: all */
-    struct blob *from;  /* list: the key to start at; NULL: the first */
-    bool keys_only;     /* list */
-    uint32_t member_id; /* membership commands */
-    uint32_t replaces;  /* replace-server, drain-lock: the member that leaves */
-    char address[270];  /* membership commands */
+    struct blob *fence_lock_name; /* the lock that `fence` belongs to; NULL: `fence` is a term */
+    uint64_t limit;               /* list: the maximum number of keys; 0: all */
+    struct blob *start_key;       /* list: the key to start at; NULL: the first */
+    bool keys_only;               /* list */
+    uint32_t member_id;           /* membership commands */
+    uint32_t replaced_member_id;  /* replace-server, drain-lock: the member that leaves */
+    char address[270];            /* membership commands */
     bool learner, no_wait, force, will_force;
-    char text[65];  /* a log level, a member's name, a cluster id, or the reason for remove-lease */
+    char text_argument
+        [65];       /* a log level, a member's name, a cluster id, or the reason for remove-lease */
     uint64_t lease; /* 0: none */
-    bool unless_held;         /* remove-lease: refuse it if the lease holds a lock */
-    uint64_t ttl_ms;          /* of a new lease; 0: none */
-    struct blob *cgroup;      /* the client's control group; the lease ends with it. NULL: none */
-    uint32_t linger_ms;       /* delay between the end of that group and the end of the lease */
-    bool prefix, progress;    /* watch-key */
-    bool yields, runs, unfit; /* what a lock candidate reports about itself */
+    bool unless_lock_held;     /* remove-lease: refuse it if the lease holds a lock */
+    uint64_t ttl_ms;           /* of a new lease; 0: none */
+    struct blob *cgroup;       /* the client's control group; the lease ends with it. NULL: none */
+    uint32_t cgroup_linger_ms; /* delay between the end of that group and the end of the lease */
+    bool is_prefix_watch, wants_watch_progress; /* watch-key */
+    bool yields_when_asked, work_is_running,
+        host_is_unfit; /* what a lock candidate reports about itself */
     /* This field and the next three go into the candidate's status record
      * (core/state/status_record.h). */
-    uint32_t record_flags;
-    uint64_t setup, confirms;
-    struct blob *units; /* unit names, separated by spaces; NULL: none */
-    struct blob *parts; /* the parts of `setup`, separated by spaces; NULL: none */
-    struct blob *facts; /* the encoded facts of the client's instance; NULL: none */
+    uint32_t status_record_flags;
+    uint64_t setup_hash, confirmed_choice;
+    struct blob *unit_names;     /* unit names, separated by spaces; NULL: none */
+    struct blob *setup_parts;    /* the parts of `setup_hash`, separated by spaces; NULL: none */
+    struct blob *instance_facts; /* the encoded facts of the client's instance; NULL: none */
     /* the status record's reason, as unprivileged users see it; NULL: none */
     struct blob *public_why;
-    uint32_t reason; /* remove-lease, release: enum lock_end */
+    uint32_t lock_end_reason; /* remove-lease, release: enum lock_end */
     /* For hold, the time within which the program stops. For a change, how long it waits for such a
      * stop. */
     uint32_t grace_ms;
-    bool timed;        /* hold: the client waits only for a limited time */
-    bool starting;     /* hold: the program has not passed its check yet */
-    uint32_t start_ms; /* hold: the time that the program has to pass its check */
+    bool has_limited_wait;     /* hold: the client waits only for a limited time */
+    bool program_is_starting;  /* hold: the program has not passed its check yet */
+    uint32_t start_timeout_ms; /* hold: the time that the program has to pass its check */
     /* hold, release: the program stops because its check has failed for this long */
-    uint32_t failing_ms;
-    uint64_t after; /* watch-key, list: a revision. leases: a lease id */
-    struct admin_run run;
+    uint32_t check_failing_ms;
+    uint64_t start_after; /* watch-key, list: a revision. leases: a lease id */
+    struct admin_job_run job_run;
 };
 /* Frees the memory that the request owns, and clears its pointers. */
 void admin_request_done(struct admin_request *r);
 /* Returns a copy of `r` that takes over its allocated memory. The pointers in `r` are cleared, and
  * its other fields remain. */
-struct admin_request admin_request_take(struct admin_request *r);
+struct admin_request admin_request_move(struct admin_request *r);
 /* Returns the instance facts that the request carries, or empty facts if it has none. */
 static inline struct instance_facts admin_request_facts(const struct admin_request *r)
 {
-    return instance_decode(
-        cursor_over(r->facts ? r->facts->data : NULL, r->facts ? r->facts->size : 0));
+    return instance_decode(cursor_over(r->instance_facts ? r->instance_facts->data : NULL,
+                                       r->instance_facts ? r->instance_facts->size : 0));
 }
 
 struct admin_reply {
     uint64_t id;
-    int code;             /* 0, or negative RD_E... */
-    bool more;            /* more replies to this id follow (watch, changes) */
-    uint32_t leader;      /* with errors: the leader; 0: unknown */
-    struct blob *message; /* with errors: the error message; NULL: none */
-    struct blob *json;    /* the result, or facts about an error; NULL: none */
+    int code;              /* 0, or negative RD_E... */
+    bool has_more_replies; /* more replies to this id follow (watch, changes) */
+    uint32_t leader_id;    /* with errors: the leader; 0: unknown */
+    struct blob *message;  /* with errors: the error message; NULL: none */
+    struct blob *json;     /* the result, or facts about an error; NULL: none */
 };
 void admin_reply_done(struct admin_reply *r);
 
@@ -138,8 +140,8 @@ int admin_reply_put(struct buf *out, uint64_t id, int code, bool more, uint32_t 
 /* These decode a frame into `out`, and return 0, -RD_EPROTOCOL if it is malformed, or
  * -RD_ETOO_LARGE if a field exceeds its limit. In the last case the next frame can still be read
  * and there is nothing to free; `out->id` is set so that the caller can refuse the request, and a
- * request's `text` has the reason. The caller parses requests with FRAME_ADMIN_MAX, and replies
- * with FRAME_ADMIN_REPLY_MAX. */
+ * request's `text_argument` has the reason. The caller parses requests with FRAME_ADMIN_MAX, and
+ * replies with FRAME_ADMIN_REPLY_MAX. */
 int admin_request_decode(const struct frame *f, struct admin_request *out);
 int admin_reply_decode(const struct frame *f, struct admin_reply *out);
 

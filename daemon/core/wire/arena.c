@@ -10,7 +10,7 @@ struct arena_chunk {
     alignas(ARENA_ALIGN) uint8_t bytes[];
 };
 
-size_t arena_cap(size_t envelope_size)
+size_t arena_size_limit(size_t envelope_size)
 {
     if (envelope_size > (CAP_MAX - CAP_FLOOR) / CAP_FACTOR) {
         return CAP_MAX;
@@ -24,18 +24,18 @@ static bool arena_grow(struct arena *a, size_t size)
 {
     size_t want = max_u64(size, ARENA_CHUNK);
 
-    if (want > a->budget) {
+    if (want > a->heap_bytes_left) {
         want = size; /* near the cap: only as much as needed */
     }
-    if (want > a->budget) {
+    if (want > a->heap_bytes_left) {
         return false;
     }
     struct arena_chunk *chunk = mem_alloc(sizeof *chunk + want);
     chunk->next = a->chunks;
     a->chunks = chunk;
-    a->at = chunk->bytes;
-    a->left = want;
-    a->budget -= want;
+    a->next_free = chunk->bytes;
+    a->free_bytes = want;
+    a->heap_bytes_left -= want;
     return true;
 }
 
@@ -47,12 +47,12 @@ static void *arena_alloc(void *data, size_t size)
         return NULL;
     }
     size = (size + ARENA_ALIGN - 1) / ARENA_ALIGN * ARENA_ALIGN;
-    if (size > a->left && !arena_grow(a, size)) {
+    if (size > a->free_bytes && !arena_grow(a, size)) {
         return NULL;
     }
-    void *p = a->at;
-    a->at += size;
-    a->left -= size;
+    void *p = a->next_free;
+    a->next_free += size;
+    a->free_bytes -= size;
     return p;
 }
 
@@ -65,9 +65,9 @@ static void arena_free_noop(void *data, void *p)
 void arena_init(struct arena *a, size_t cap)
 {
     a->allocator = (ProtobufCAllocator){arena_alloc, arena_free_noop, a};
-    a->at = a->first;
-    a->left = cap < ARENA_FIRST ? cap / ARENA_ALIGN * ARENA_ALIGN : ARENA_FIRST;
-    a->budget = cap - a->left;
+    a->next_free = a->inline_block;
+    a->free_bytes = cap < ARENA_FIRST ? cap / ARENA_ALIGN * ARENA_ALIGN : ARENA_FIRST;
+    a->heap_bytes_left = cap - a->free_bytes;
     a->chunks = NULL;
 }
 
@@ -80,8 +80,8 @@ void arena_done(struct arena *a)
     }
 }
 
-void *arena_unpack(struct arena *a, const ProtobufCMessageDescriptor *descriptor,
-                   const struct frame *frame)
+void *arena_unpack_protobuf(struct arena *a, const ProtobufCMessageDescriptor *descriptor,
+                            const struct frame *frame)
 {
     return protobuf_c_message_unpack(descriptor, &a->allocator, frame->header_size, frame->header);
 }

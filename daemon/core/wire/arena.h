@@ -22,22 +22,22 @@ struct arena_chunk;
 
 struct arena {
     ProtobufCAllocator allocator; /* points to the arena, so an arena must not be moved */
-    uint8_t *at;
-    size_t left;   /* bytes free at `at` */
-    size_t budget; /* bytes that may still be allocated on the heap */
+    uint8_t *next_free;
+    size_t free_bytes;      /* bytes free at `next_free` */
+    size_t heap_bytes_left; /* bytes that may still be allocated on the heap */
     struct arena_chunk *chunks;
-    alignas(ARENA_ALIGN) uint8_t first[ARENA_FIRST];
+    alignas(ARENA_ALIGN) uint8_t inline_block[ARENA_FIRST];
 };
 
 /* Returns how many bytes may be allocated to unpack an envelope of this size. */
-size_t arena_cap(size_t envelope_size);
+size_t arena_size_limit(size_t envelope_size);
 
 void arena_init(struct arena *a, size_t cap);
 void arena_done(struct arena *a); /* frees everything that was unpacked */
 
 /* Unpacks the frame's protobuf envelope into the arena. The message is valid until arena_done().
  * Returns NULL if the envelope is malformed or needs more memory than the cap. */
-void *arena_unpack(struct arena *a, const ProtobufCMessageDescriptor *descriptor,
-                   const struct frame *frame);
+void *arena_unpack_protobuf(struct arena *a, const ProtobufCMessageDescriptor *descriptor,
+                            const struct frame *frame);
 
 #endif

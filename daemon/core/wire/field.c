@@ -8,7 +8,7 @@
 #include "base/utf8.h"
 #include "core/wire/frame.h"
 
-ProtobufCBinaryData field_view(const void *data, size_t size)
+ProtobufCBinaryData field_wrap_bytes(const void *data, size_t size)
 {
     union {
         const void *in;
@@ -18,17 +18,17 @@ ProtobufCBinaryData field_view(const void *data, size_t size)
     return (ProtobufCBinaryData){.len = size, .data = pointer.out};
 }
 
-ProtobufCBinaryData field_text(const char *text, size_t size)
+ProtobufCBinaryData field_wrap_text(const char *text, size_t size)
 {
     size_t length = strnlen(text, size);
 
     rd_assert(length < size);
-    return field_view(text, length);
+    return field_wrap_bytes(text, length);
 }
 
-ProtobufCBinaryData field_uuid(const struct uuid *u)
+ProtobufCBinaryData field_wrap_uuid(const struct uuid *u)
 {
-    return field_view(u->bytes, uuid_is_set(u) ? sizeof u->bytes : 0);
+    return field_wrap_bytes(u->bytes, uuid_is_set(u) ? sizeof u->bytes : 0);
 }
 
 bool field_is_text(const ProtobufCBinaryData *b)
@@ -48,7 +48,7 @@ bool field_is_uuid(const ProtobufCBinaryData *b)
     return b->len == 0 || uuid_is_set(&u);
 }
 
-bool field_is_in_range(uint64_t v)
+bool field_fits_int64(uint64_t v)
 {
     return v <= FIELD_NUMBER_MAX;
 }
@@ -114,9 +114,9 @@ size_t field_repair_utf8(char *text, size_t size, size_t size_max)
 
 ProtobufCBinaryData field_repaired_text(char *text, size_t array_size)
 {
-    size_t size = field_repair_utf8(text, field_text(text, array_size).len, array_size - 1);
+    size_t size = field_repair_utf8(text, field_wrap_text(text, array_size).len, array_size - 1);
 
-    return field_view(text, size);
+    return field_wrap_bytes(text, size);
 }
 
 bool field_is_error_code(uint32_t number)
@@ -132,7 +132,8 @@ bool field_is_error_code(uint32_t number)
     }
 }
 
-size_t field_pack(const ProtobufCMessage *message, size_t payload_size, struct buf *out)
+size_t field_pack_frame_header(const ProtobufCMessage *message, size_t payload_size,
+                               struct buf *out)
 {
     size_t size = protobuf_c_message_get_packed_size(message);
 

@@ -16,13 +16,13 @@
 #define FIELD_NUMBER_MAX ((uint64_t)INT64_MAX)
 
 /* Wraps the bytes in protobuf-c's type without copying them. The library only reads them. */
-ProtobufCBinaryData field_view(const void *data, size_t size);
+ProtobufCBinaryData field_wrap_bytes(const void *data, size_t size);
 /* Wraps the string in an array of `size` bytes as a protobuf field, without its NUL and without
  * copying it. Asserts that the array has a NUL. */
-ProtobufCBinaryData field_text(const char *text, size_t size);
+ProtobufCBinaryData field_wrap_text(const char *text, size_t size);
 /* Wraps the 16 bytes of the UUID as a protobuf field without copying them. The field is empty if
  * the UUID is not set. */
-ProtobufCBinaryData field_uuid(const struct uuid *u);
+ProtobufCBinaryData field_wrap_uuid(const struct uuid *u);
 
 /* Returns true if the bytes are UTF-8 and contain no NUL. */
 bool field_is_text(const ProtobufCBinaryData *b);
@@ -33,7 +33,7 @@ bool field_text_fits(const ProtobufCBinaryData *b, size_t array_size);
  * zero. */
 bool field_is_uuid(const ProtobufCBinaryData *b);
 /* Returns true if `v` is at most FIELD_NUMBER_MAX. */
-bool field_is_in_range(uint64_t v);
+bool field_fits_int64(uint64_t v);
 
 /* Copies the text into `out` and adds a NUL. The caller has checked that it fits. */
 void field_copy_text(const ProtobufCBinaryData *b, char *out);
@@ -57,6 +57,7 @@ bool field_is_error_code(uint32_t number);
 
 /* Appends the head and the envelope of a frame, and reserves `payload_size` bytes after them.
  * Returns the position that frame_end() needs. */
-size_t field_pack(const ProtobufCMessage *message, size_t payload_size, struct buf *out);
+size_t field_pack_frame_header(const ProtobufCMessage *message, size_t payload_size,
+                               struct buf *out);
 
 #endif

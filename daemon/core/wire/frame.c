@@ -83,7 +83,7 @@ int frame_parse(const uint8_t *data, size_t size, size_t frame_max, struct frame
         .header_size = header,
         .payload = data + FRAME_HEAD + header,
         .payload_size = whole - FRAME_HEAD - header,
-        .total = whole,
+        .total_size = whole,
     };
     return 1;
 }

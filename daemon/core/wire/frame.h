@@ -38,7 +38,7 @@ struct frame {
     uint16_t header_size;
     const uint8_t *payload;
     size_t payload_size;
-    size_t total; /* size of the whole frame */
+    size_t total_size; /* size of the whole frame */
 };
 
 /* Parses the frame at the start of `data` into `out`. Returns:

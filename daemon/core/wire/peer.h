@@ -25,7 +25,7 @@ enum {
 void peer_encode(const struct peer_msg *msg, struct buf *out);
 
 /* Appends a frame whose payload is a piece of a longer frame. */
-void peer_encode_part(const uint8_t *piece, size_t size, struct buf *out);
+void peer_encode_fragment(const uint8_t *piece, size_t size, struct buf *out);
 
 /* Decodes and validates a frame from another member. Returns:
  * - 0 on success. The caller owns the message, and frees it with peer_msg_done().
@@ -43,8 +43,8 @@ void peer_encode_part(const uint8_t *piece, size_t size, struct buf *out);
  *
  * A newer raftd may send values that this version does not know. An unknown error number becomes
  * -RD_EPROTOCOL in a refusal and -RD_EINVALID in a ChangeReply, and its message is kept. The hint
- * in the reply to a TimeoutNow may be an unknown reason (enum raft_decline). A refusal has a
- * cluster and an index only with -RD_EREMOVED. */
+ * in the reply to a TimeoutNow may be an unknown reason (enum raft_transfer_decline). A refusal
+ * has a cluster and an index only with -RD_EREMOVED. */
 int peer_decode(const struct frame *frame, struct peer_msg *out);
 
 #endif

@@ -33,9 +33,9 @@ static bool change_is_valid(const Raftd__Peer__Change *m)
 {
     int kind = (int)m->kind; /* any value may arrive, so compare it as a number */
 
-    return field_is_in_range(m->incarnation) && m->seq > 0 && field_is_in_range(m->seq) &&
+    return field_fits_int64(m->incarnation) && m->seq > 0 && field_fits_int64(m->seq) &&
            kind >= PEER_CHANGE_ADD && kind <= PEER_CHANGE_INVITE &&
-           (m->id != 0 || kind == PEER_CHANGE_TRANSFER) && field_is_in_range(m->term) &&
+           (m->id != 0 || kind == PEER_CHANGE_TRANSFER) && field_fits_int64(m->term) &&
            field_text_fits(&m->address, RAFT_ADDRESS_SIZE) &&
            field_text_fits(&m->name, PEER_NAME_SIZE) &&
            (m->address.len > 0) == (kind == PEER_CHANGE_ADD || kind >= PEER_CHANGE_ADDRESS);
@@ -83,12 +83,12 @@ static bool reply_is_valid(const Raftd__Peer__ChangeReply *m)
     int step = (int)m->step;
     int role = (int)m->role;
 
-    return field_is_in_range(m->incarnation) && m->seq > 0 && field_is_in_range(m->seq) &&
+    return field_fits_int64(m->incarnation) && m->seq > 0 && field_fits_int64(m->seq) &&
            step >= PEER_CHANGE_DIALLING && step <= PEER_CHANGE_REFUSED &&
-           (m->code != 0) == (step == PEER_CHANGE_REFUSED) && field_is_in_range(m->index) &&
+           (m->code != 0) == (step == PEER_CHANGE_REFUSED) && field_fits_int64(m->index) &&
            role >= RAFTD__PEER__ROLE__NO_MEMBER && role <= RAFT_VOTER &&
-           field_is_in_range(m->match) && field_is_in_range(m->last) &&
-           field_is_in_range(m->term) && field_text_fits(&m->why, PEER_WHY_SIZE);
+           field_fits_int64(m->match) && field_fits_int64(m->last) && field_fits_int64(m->term) &&
+           field_text_fits(&m->why, PEER_WHY_SIZE);
 }
 
 void peer_change_reply_encode(const struct peer_change_reply *r, struct buf *out)

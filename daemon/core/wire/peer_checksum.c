@@ -34,7 +34,7 @@ void peer_frame_end(struct buf *out, size_t at)
     rd_assert(frame_parse(frame, out->size - at, FRAME_PEER_MAX, &f, NULL) == 1);
     uint8_t *sum = frame + FRAME_HEAD + f.header_size - SUM_SIZE;
     rd_assert(sum[-1] == TAG);
-    uint32_t le = htole32(frame_checksum(frame, sum, f.total));
+    uint32_t le = htole32(frame_checksum(frame, sum, f.total_size));
     memcpy(sum, &le, sizeof le);
 }
 
@@ -47,7 +47,7 @@ int peer_checksum_verify(const struct frame *f, const Raftd__Peer__Envelope *e)
     uint32_t le;
     memcpy(&le, sum, sizeof le); /* the field was parsed, so its five bytes exist */
     bool is_last = sum[-1] == TAG && le32toh(le) == e->sum;
-    return is_last && e->sum == frame_checksum(f->header - FRAME_HEAD, sum, f->total)
+    return is_last && e->sum == frame_checksum(f->header - FRAME_HEAD, sum, f->total_size)
                ? 0
                : -RD_ECORRUPT;
 }

@@ -32,18 +32,18 @@ static_assert(HELLO_REST_MAX + HELLO_BINDINGS_MAX + HELLO_FOUND_MAX <= FRAME_HEL
     X(is_copy) X(applications) X(locks) X(is_stopping) X(replace_after_ms)
 /* clang-format on */
 
-static bool binding_is_valid(const Raftd__Peer__Binding *b)
+static bool member_binding_is_valid(const Raftd__Peer__Binding *b)
 {
-    return b->id != 0 && field_is_uuid(&b->store) && field_is_in_range(b->seen_term) &&
-           field_is_in_range(b->seen_index) && b->seen_log_term <= b->seen_term &&
-           field_text_fits(&b->name, PEER_NAME_SIZE) && field_is_in_range(b->name_session) &&
-           field_is_in_range(b->name_incarnation) && field_text_fits(&b->site, PEER_NAME_SIZE);
+    return b->id != 0 && field_is_uuid(&b->store) && field_fits_int64(b->seen_term) &&
+           field_fits_int64(b->seen_index) && b->seen_log_term <= b->seen_term &&
+           field_text_fits(&b->name, PEER_NAME_SIZE) && field_fits_int64(b->name_session) &&
+           field_fits_int64(b->name_incarnation) && field_text_fits(&b->site, PEER_NAME_SIZE);
 }
 
 static bool bindings_are_valid(const Raftd__Peer__Hello *m)
 {
     for (size_t i = 0; i < m->n_bindings; i++) {
-        if (!binding_is_valid(m->bindings[i])) {
+        if (!member_binding_is_valid(m->bindings[i])) {
             return false;
         }
         for (size_t k = 0; k < i; k++) {
@@ -79,8 +79,8 @@ static bool tls_is_valid(const Raftd__Peer__Tls *m)
 static bool hello_is_valid(const Raftd__Peer__Hello *m)
 {
     return field_is_uuid(&m->cluster) && m->id != 0 && m->store.len > 0 &&
-           field_is_uuid(&m->store) && field_is_in_range(m->incarnation) &&
-           field_is_in_range(m->session) && field_is_in_range(m->membership_index) &&
+           field_is_uuid(&m->store) && field_fits_int64(m->incarnation) &&
+           field_fits_int64(m->session) && field_fits_int64(m->membership_index) &&
            m->protocol_min > 0 && m->protocol_min <= m->protocol_max &&
            m->protocol_max <= UINT16_MAX && field_text_fits(&m->name, PEER_NAME_SIZE) &&
            field_text_fits(&m->site, PEER_NAME_SIZE) && field_text_fits(&m->uri, PEER_URI_SIZE) &&
@@ -94,37 +94,37 @@ static bool hello_is_valid(const Raftd__Peer__Hello *m)
            m->trial <= PEER_TRIAL_ANSWER;
 }
 
-static void binding_pack(struct peer_binding *from, Raftd__Peer__Binding *to)
+static void member_binding_pack(struct peer_store_binding *from, Raftd__Peer__Binding *to)
 {
     raftd__peer__binding__init(to);
     to->id = from->id;
-    to->store = field_uuid(&from->store);
-    to->seen_process = from->promises.process;
+    to->store = field_wrap_uuid(&from->store);
+    to->seen_process = from->promises.process_nonce;
     to->seen_term = from->promises.term;
-    to->seen_index = from->promises.index;
-    to->seen_log_term = from->promises.log_term;
-    to->seen_vote = from->promises.voted;
+    to->seen_index = from->promises.acked_index;
+    to->seen_log_term = from->promises.acked_log_term;
+    to->seen_vote = from->promises.voted_for_us;
     to->name = field_repaired_text(from->name.text, sizeof from->name.text);
-    to->name_session = from->name.session;
+    to->name_session = from->name.member_session;
     to->name_incarnation = from->name.incarnation;
     to->site = field_repaired_text(from->name.site.text, sizeof from->name.site.text);
-    to->site_edition = from->name.site.edition;
+    to->site_edition = from->name.site.change_count;
 }
 
-static void binding_unpack(const Raftd__Peer__Binding *from, struct peer_binding *to)
+static void member_binding_unpack(const Raftd__Peer__Binding *from, struct peer_store_binding *to)
 {
     to->id = from->id;
     to->store = field_copy_uuid(&from->store);
-    to->promises = (struct peer_promises){.process = from->seen_process,
+    to->promises = (struct peer_promises){.process_nonce = from->seen_process,
                                           .term = from->seen_term,
-                                          .index = from->seen_index,
-                                          .log_term = from->seen_log_term,
-                                          .voted = from->seen_vote != 0};
+                                          .acked_index = from->seen_index,
+                                          .acked_log_term = from->seen_log_term,
+                                          .voted_for_us = from->seen_vote != 0};
     field_copy_text(&from->name, to->name.text);
-    to->name.session = from->name_session;
+    to->name.member_session = from->name_session;
     to->name.incarnation = from->name_incarnation;
     field_copy_text(&from->site, to->name.site.text);
-    to->name.site.edition = from->site_edition;
+    to->name.site.change_count = from->site_edition;
 }
 
 static Raftd__Peer__Tls *tls_pack(struct peer_tls *from, Raftd__Peer__Tls *to)
@@ -134,7 +134,7 @@ static Raftd__Peer__Tls *tls_pack(struct peer_tls *from, Raftd__Peer__Tls *to)
     to->fault = from->fault;
     to->valid_from = from->valid_from;
     to->valid_until = from->valid_until;
-    to->signer = from->signer;
+    to->signer = from->signer_ca_id;
     to->trusts = from->trusted_cas;
     while (to->n_trusts < PEER_TRUSTS_MAX && from->trusted_cas[to->n_trusts]) {
         to->n_trusts++;
@@ -152,7 +152,7 @@ static void tls_unpack(const Raftd__Peer__Tls *from, struct peer_tls *to)
     to->fault = from->fault < PEER_TLS_FAULTS ? (enum peer_tls_fault)from->fault : PEER_TLS_VALID;
     to->valid_from = from->valid_from;
     to->valid_until = from->valid_until;
-    to->signer = from->signer;
+    to->signer_ca_id = from->signer;
     for (size_t i = 0; i < from->n_trusts && from->trusts[i]; i++) {
         to->trusted_cas[i] = from->trusts[i];
     }
@@ -167,44 +167,45 @@ static void hello_pack(struct peer_hello *h, struct buf *out)
     Raftd__Peer__Found found[PEER_FOUND_MAX];
     Raftd__Peer__Found *found_pointers[PEER_FOUND_MAX];
 
-    rd_assert(h->bindings_count <= RAFT_MEMBERS_MAX && h->found_count <= PEER_FOUND_MAX);
+    rd_assert(h->bindings_count <= RAFT_MEMBERS_MAX && h->moved_count <= PEER_FOUND_MAX);
     for (uint32_t i = 0; i < h->bindings_count; i++) {
-        binding_pack(&h->bindings[i], &bindings[i]);
+        member_binding_pack(&h->store_bindings[i], &bindings[i]);
         pointers[i] = &bindings[i];
     }
-    for (uint32_t i = 0; i < h->found_count; i++) {
+    for (uint32_t i = 0; i < h->moved_count; i++) {
         raftd__peer__found__init(&found[i]);
-        found[i].id = h->found[i].id;
-        found[i].address = field_repaired_text(h->found[i].address, sizeof h->found[i].address);
+        found[i].id = h->moved_members[i].id;
+        found[i].address =
+            field_repaired_text(h->moved_members[i].address, sizeof h->moved_members[i].address);
         found_pointers[i] = &found[i];
     }
-    m.cluster = field_uuid(&h->cluster);
+    m.cluster = field_wrap_uuid(&h->cluster);
     COPY_FIELDS(HELLO_FIELDS, &m, h);
-    m.store = field_uuid(&h->store);
+    m.store = field_wrap_uuid(&h->store);
     m.protocol_min = h->protocol_min;
     m.protocol_max = h->protocol_max;
     m.disk = (Raftd__Peer__Disk)h->disk;
-    m.trial = h->trial;
+    m.trial = h->connection_test;
     m.tls = tls_pack(&h->tls, &tls);
     m.name = field_repaired_text(h->name, sizeof h->name);
     m.site = field_repaired_text(h->site.text, sizeof h->site.text);
-    m.site_edition = h->site.edition;
+    m.site_edition = h->site.change_count;
     m.uri = field_repaired_text(h->uri, sizeof h->uri);
     m.api_url = field_repaired_text(h->api_url, sizeof h->api_url);
     m.address = field_repaired_text(h->address, sizeof h->address);
     m.version = field_repaired_text(h->version, sizeof h->version);
     m.cluster_name = field_repaired_text(h->cluster_name, sizeof h->cluster_name);
-    m.member_list = field_repaired_text(h->member_list, sizeof h->member_list);
+    m.member_list = field_repaired_text(h->founder_list, sizeof h->founder_list);
     m.n_bindings = h->bindings_count;
     m.bindings = pointers;
-    m.n_found = h->found_count;
+    m.n_found = h->moved_count;
     m.found = found_pointers;
     rd_assert(hello_is_valid(&m));
     peer_frame_end(out, peer_frame_begin(RAFTD__PEER__ENVELOPE__BODY_HELLO, &m.base, 0, out));
 }
 
 /* Clears the text. Returns false if it was already empty. */
-static bool omit_text(char *text)
+static bool clear_text_if_set(char *text)
 {
     bool had_one = text[0] != 0;
 
@@ -215,13 +216,14 @@ static bool omit_text(char *text)
 /* Removes the name of one member from the hello, among those whose `is_linked` matches. Returns
  * false if there is none left. Each sender starts at a different member, so that a receiver gets
  * from one sender what another omits. */
-static bool omit_name(struct peer_hello *h, bool is_linked)
+static bool omit_one_member_name(struct peer_hello *h, bool is_linked)
 {
     for (uint32_t i = 0; i < h->bindings_count; i++) {
-        struct peer_binding *b = &h->bindings[(h->id % h->bindings_count + i) % h->bindings_count];
+        struct peer_store_binding *b =
+            &h->store_bindings[(h->id % h->bindings_count + i) % h->bindings_count];
 
         if (b->is_linked == is_linked &&
-            (b->name.text[0] || b->name.session || b->name.incarnation)) {
+            (b->name.text[0] || b->name.member_session || b->name.incarnation)) {
             b->name = (struct peer_name){0};
             return true;
         }
@@ -241,7 +243,7 @@ static bool omit_settings(struct peer_hello *h)
 
 static bool omit_site(struct peer_hello *h)
 {
-    const bool had_one = h->site.text[0] || h->site.edition;
+    const bool had_one = h->site.text[0] || h->site.change_count;
 
     h->site = (struct peer_site){0};
     return had_one;
@@ -249,9 +251,9 @@ static bool omit_site(struct peer_hello *h)
 
 static bool omit_found_address(struct peer_hello *h)
 {
-    const bool is_full = h->found_count == PEER_FOUND_MAX;
+    const bool is_full = h->moved_count == PEER_FOUND_MAX;
 
-    h->found_count -= is_full;
+    h->moved_count -= is_full;
     return is_full;
 }
 
@@ -260,8 +262,9 @@ static bool omit_found_address(struct peer_hello *h)
  * bindings is in a cluster, and so its list is ignored. */
 static bool omit_least_important(struct peer_hello *h)
 {
-    return omit_text(h->member_list) || omit_name(h, true) || omit_name(h, false) ||
-           omit_text(h->api_url) || omit_settings(h) || omit_site(h) || omit_found_address(h);
+    return clear_text_if_set(h->founder_list) || omit_one_member_name(h, true) ||
+           omit_one_member_name(h, false) || clear_text_if_set(h->api_url) || omit_settings(h) ||
+           omit_site(h) || omit_found_address(h);
 }
 
 void peer_hello_encode(const struct peer_hello *hello, struct buf *out)
@@ -279,7 +282,7 @@ void peer_hello_encode(const struct peer_hello *hello, struct buf *out)
 
 int peer_hello_decode(const Raftd__Peer__Hello *m, const struct frame *frame, struct peer_msg *out)
 {
-    if (frame->total > FRAME_HELLO_MAX || frame->payload_size > 0 || !hello_is_valid(m)) {
+    if (frame->total_size > FRAME_HELLO_MAX || frame->payload_size > 0 || !hello_is_valid(m)) {
         return -RD_EPROTOCOL;
     }
     struct peer_hello *h = mem_zalloc(sizeof *h);
@@ -289,25 +292,25 @@ int peer_hello_decode(const Raftd__Peer__Hello *m, const struct frame *frame, st
     h->protocol_min = (uint16_t)m->protocol_min;
     h->protocol_max = (uint16_t)m->protocol_max;
     h->disk = peer_disk_unpack(m->disk);
-    h->trial = (enum peer_trial)m->trial;
+    h->connection_test = (enum peer_connection_test)m->trial;
     tls_unpack(m->tls, &h->tls);
     field_copy_text(&m->name, h->name);
     field_copy_text(&m->site, h->site.text);
-    h->site.edition = m->site_edition;
+    h->site.change_count = m->site_edition;
     field_copy_text(&m->uri, h->uri);
     field_copy_text(&m->api_url, h->api_url);
     field_copy_text(&m->address, h->address);
     field_copy_text(&m->version, h->version);
     field_copy_text(&m->cluster_name, h->cluster_name);
-    field_copy_text(&m->member_list, h->member_list);
+    field_copy_text(&m->member_list, h->founder_list);
     h->bindings_count = (uint32_t)m->n_bindings;
     for (size_t i = 0; i < m->n_bindings; i++) {
-        binding_unpack(m->bindings[i], &h->bindings[i]);
+        member_binding_unpack(m->bindings[i], &h->store_bindings[i]);
     }
-    h->found_count = (uint32_t)m->n_found;
+    h->moved_count = (uint32_t)m->n_found;
     for (size_t i = 0; i < m->n_found; i++) {
-        h->found[i].id = m->found[i]->id;
-        field_copy_text(&m->found[i]->address, h->found[i].address);
+        h->moved_members[i].id = m->found[i]->id;
+        field_copy_text(&m->found[i]->address, h->moved_members[i].address);
     }
     *out = (struct peer_msg){.type = PEER_HELLO, .hello = h};
     return 0;

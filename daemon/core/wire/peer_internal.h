@@ -30,7 +30,7 @@ static inline size_t peer_frame_begin(Raftd__Peer__Envelope__BodyCase kind, Prot
     e.body_case = kind;
     e.hello = (void *)body; /* all bodies are pointers in one union */
     e.sum_presence_case = RAFTD__PEER__ENVELOPE__SUM_PRESENCE_SUM;
-    return field_pack(&e.base, payload_size, out);
+    return field_pack_frame_header(&e.base, payload_size, out);
 }
 
 /* Converts a disk state from its protobuf value, which has the same number. A value from a newer

@@ -5,16 +5,16 @@
 #include "base/check.h"
 #include "core/wire/peer_internal.h"
 
-struct problems_memory {
-    Raftd__Peer__Problems m;
+struct problems_encode_buffer {
+    Raftd__Peer__Problems protobuf;
     struct peer_finding findings[PEER_FINDINGS_MAX];
-    Raftd__Peer__Finding packed[PEER_FINDINGS_MAX], *pointers[PEER_FINDINGS_MAX];
-    uint64_t keys[START_TIMES_SENT_MAX], ages[START_TIMES_SENT_MAX];
+    Raftd__Peer__Finding finding_protobufs[PEER_FINDINGS_MAX], *finding_pointers[PEER_FINDINGS_MAX];
+    uint64_t problem_keys[START_TIMES_SENT_MAX], problem_ages_ms[START_TIMES_SENT_MAX];
     Raftd__Peer__Services services;
     Raftd__Peer__Service *service_pointers[SERVICES_SENT_MAX];
-    struct service_memory {
-        Raftd__Peer__Service m;
-        uint64_t clocks[SERVICE_CLOCKS], failed_starts[2 * SERVICE_STANDBYS_MAX];
+    struct service_encode_buffer {
+        Raftd__Peer__Service protobuf;
+        uint64_t event_ages_ms[SERVICE_CLOCKS], failed_starts[2 * SERVICE_STANDBYS_MAX];
     } service_items[SERVICES_SENT_MAX];
 };
 
@@ -25,25 +25,25 @@ static bool is_valid_age(uint64_t age_ms)
 
 /* ---- Encoding ---- */
 
-static uint64_t age_of(service_time at)
+static uint64_t service_time_to_age(service_time at)
 {
     return at < 0 ? (uint64_t)-at : 0;
 }
 
 static Raftd__Peer__Service *service_encode(const struct service_status *s,
-                                            struct service_memory *memory)
+                                            struct service_encode_buffer *memory)
 {
-    Raftd__Peer__Service *m = &memory->m;
+    Raftd__Peer__Service *m = &memory->protobuf;
 
     raftd__peer__service__init(m);
     m->key = s->key;
-    m->application = field_text(s->application, sizeof s->application);
+    m->application = field_wrap_text(s->application, sizeof s->application);
     m->state = s->state;
-    m->clocks = memory->clocks;
+    m->clocks = memory->event_ages_ms;
     for (; m->n_clocks < SERVICE_CLOCKS; m->n_clocks++) {
         const service_time at = s->at[m->n_clocks];
 
-        m->clocks[m->n_clocks] = at == SERVICE_NEVER ? 0 : 1 + age_of(at);
+        m->clocks[m->n_clocks] = at == SERVICE_NEVER ? 0 : 1 + service_time_to_age(at);
     }
     m->end_serial = s->end_serial;
     m->member = s->member;
@@ -58,7 +58,7 @@ static Raftd__Peer__Service *service_encode(const struct service_status *s,
     for (uint32_t i = 0; i < SERVICE_STANDBYS_MAX; i++) {
         if (s->failed_starts[i].member) {
             m->failed_starts[m->n_failed_starts++] = s->failed_starts[i].member;
-            m->failed_starts[m->n_failed_starts++] = s->failed_starts[i].instance;
+            m->failed_starts[m->n_failed_starts++] = s->failed_starts[i].waiting_instance_id;
         }
     }
     return m;
@@ -67,7 +67,7 @@ static Raftd__Peer__Service *service_encode(const struct service_status *s,
 /* Builds the protobuf message for the service records in `memory`. Records beyond about 8 KiB are
  * left out, so that the frame keeps space for the members' instance lists. */
 static Raftd__Peer__Services *services_encode(const struct blob *blob,
-                                              struct problems_memory *memory)
+                                              struct problems_encode_buffer *memory)
 {
     enum { BYTES_MAX = 8 << 10 };
     const struct sent_services *sent = (const void *)blob->data;
@@ -76,9 +76,9 @@ static Raftd__Peer__Services *services_encode(const struct blob *blob,
     rd_assert(sent->count <= SERVICES_SENT_MAX);
     raftd__peer__services__init(m);
     m->term = sent->term;
-    m->age_ms = age_of(sent->polled_at);
-    m->known_ms = age_of(sent->began_at);
-    m->is_of_leader = sent->is_of_leader;
+    m->age_ms = service_time_to_age(sent->polled_at);
+    m->known_ms = service_time_to_age(sent->history_began_at);
+    m->is_of_leader = sent->was_polled_by_leader;
     m->items = memory->service_pointers;
     for (size_t i = 0, size = 0; i < sent->count && size < BYTES_MAX; i++) {
         m->items[m->n_items++] = service_encode(&sent->items[i], &memory->service_items[i]);
@@ -90,9 +90,10 @@ static Raftd__Peer__Services *services_encode(const struct blob *blob,
 static void finding_encode(struct peer_finding *f, Raftd__Peer__Finding *m)
 {
     raftd__peer__finding__init(m);
-    m->code = field_view(problem_table[f->code].word, strlen(problem_table[f->code].word));
+    m->code = field_wrap_bytes(problem_table[f->code].code_name,
+                               strlen(problem_table[f->code].code_name));
     m->member = f->member;
-    m->by = f->by;
+    m->by = f->found_by;
     m->detail = field_repaired_text(f->detail, sizeof f->detail);
 }
 
@@ -101,20 +102,20 @@ Raftd__Peer__Problems *peer_problems_encode(const struct peer_problems *p, size_
     if (!p->findings && !p->start_times && !p->services) {
         return NULL;
     }
-    struct problems_memory *memory = mem_alloc(sizeof *memory);
-    Raftd__Peer__Problems *m = &memory->m;
+    struct problems_encode_buffer *memory = mem_alloc(sizeof *memory);
+    Raftd__Peer__Problems *m = &memory->protobuf;
 
     raftd__peer__problems__init(m);
-    m->findings = memory->pointers;
+    m->findings = memory->finding_pointers;
     m->n_findings = p->findings ? p->findings->size / sizeof(struct peer_finding) : 0;
-    m->keys = memory->keys;
-    m->ages_ms = memory->ages;
+    m->keys = memory->problem_keys;
+    m->ages_ms = memory->problem_ages_ms;
     m->n_keys = m->n_ages_ms =
         p->start_times ? p->start_times->size / sizeof(struct sent_start_time) : 0;
     rd_assert(m->n_findings <= PEER_FINDINGS_MAX && m->n_keys <= START_TIMES_SENT_MAX);
     for (size_t i = 0; i < m->n_findings; i++) {
         memory->findings[i] = ((const struct peer_finding *)(const void *)p->findings->data)[i];
-        m->findings[i] = &memory->packed[i];
+        m->findings[i] = &memory->finding_protobufs[i];
         finding_encode(&memory->findings[i], m->findings[i]);
     }
     for (size_t i = 0; p->start_times && i < m->n_keys; i++) {
@@ -143,12 +144,12 @@ static struct blob *findings_decode(const Raftd__Peer__Problems *m)
     memset(findings, 0, sizeof findings); /* also the padding */
     for (size_t i = 0; i < m->n_findings && count < PEER_FINDINGS_MAX; i++) {
         const Raftd__Peer__Finding *f = m->findings[i];
-        const enum problem_code code = problem_code_of(f->code.data, f->code.len);
+        const enum problem_code code = problem_code_from_word(f->code.data, f->code.len);
 
         if (code != PROBLEM_CODE_COUNT && field_text_fits(&f->detail, PEER_DETAIL_SIZE)) {
             findings[count].code = code;
             findings[count].member = f->member;
-            findings[count].by = f->by;
+            findings[count].found_by = f->by;
             field_copy_text(&f->detail, findings[count++].detail);
         }
     }
@@ -191,7 +192,7 @@ static void service_decode(const Raftd__Peer__Service *m, struct service_status 
          i += 2) {
         if ((uint32_t)m->failed_starts[i]) {
             s->failed_starts[count].member = (uint32_t)m->failed_starts[i];
-            s->failed_starts[count++].instance = m->failed_starts[i + 1];
+            s->failed_starts[count++].waiting_instance_id = m->failed_starts[i + 1];
         }
     }
 }
@@ -208,14 +209,15 @@ static struct blob *services_decode(const Raftd__Peer__Services *m)
 
     sent->term = m->term;
     sent->polled_at = -(service_time)m->age_ms;
-    sent->began_at = -(service_time)m->known_ms;
-    sent->is_of_leader = m->is_of_leader;
+    sent->history_began_at = -(service_time)m->known_ms;
+    sent->was_polled_by_leader = m->is_of_leader;
     for (size_t i = 0; i < most; i++) {
         const Raftd__Peer__Service *item = m->items[i];
 
         if (item->state < SERVICE_STATES &&
             (!item->application.len ||
-             application_is_name((const char *)item->application.data, item->application.len))) {
+             application_name_is_valid((const char *)item->application.data,
+                                       item->application.len))) {
             service_decode(item, &sent->items[sent->count++]);
         }
     }

@@ -38,36 +38,36 @@ ASSERT_SAME_VALUE(RAFT_ENTRY_COMMAND, RAFTD__PEER__ENTRY_TYPE__COMMAND);
     X(commit) X(hint) X(reject) X(transfer) X(hold_ms) X(offset) X(done) X(moves)
 /* clang-format on */
 
-static bool head_is_valid(const Raftd__Peer__Raft *m)
+static bool common_fields_are_valid(const Raftd__Peer__Raft *m)
 {
     int type = (int)m->type; /* any value may arrive, so compare it as a number */
     bool may_hold =
         type == RAFT_MSG_TIMEOUT_NOW || type == RAFT_MSG_CLAIMS_LEFT || type == RAFT_MSG_VOTE_REPLY;
 
     return type >= RAFT_MSG_PRE_VOTE && type < RAFT_MSG_TYPE_COUNT && m->from != 0 && m->to != 0 &&
-           field_is_uuid(&m->cluster) && field_is_in_range(m->term) && field_is_in_range(m->seq) &&
-           field_is_in_range(m->stamp) && field_is_in_range(m->session) &&
-           field_is_in_range(m->index) && field_is_in_range(m->log_term) &&
-           field_is_in_range(m->commit) && field_is_in_range(m->hint) &&
+           field_is_uuid(&m->cluster) && field_fits_int64(m->term) && field_fits_int64(m->seq) &&
+           field_fits_int64(m->stamp) && field_fits_int64(m->session) &&
+           field_fits_int64(m->index) && field_fits_int64(m->log_term) &&
+           field_fits_int64(m->commit) && field_fits_int64(m->hint) &&
            m->hold_ms <= (may_hold ? PEER_HOLD_MS_MAX : 0);
 }
 
 /* Returns true if the offset and the payload suit the message's type. Only snapshots are sent in
  * pieces, and no piece may be empty. */
-static bool piece_is_valid(const Raftd__Peer__Raft *m, size_t payload_size)
+static bool snapshot_piece_is_valid(const Raftd__Peer__Raft *m, size_t payload_size)
 {
     switch ((int)m->type) {
     case RAFT_MSG_SNAPSHOT:
-        return field_is_in_range(m->offset) && payload_size > 0 &&
+        return field_fits_int64(m->offset) && payload_size > 0 &&
                payload_size <= PEER_PAYLOAD_MAX && m->n_entry_sizes == 0;
     case RAFT_MSG_SNAPSHOT_REPLY:
-        return field_is_in_range(m->offset) && payload_size == 0;
+        return field_fits_int64(m->offset) && payload_size == 0;
     default:
         return m->offset == 0 && !m->done;
     }
 }
 
-static bool sizes_are_valid(const Raftd__Peer__Raft *m, size_t payload_size)
+static bool entry_sizes_are_valid(const Raftd__Peer__Raft *m, size_t payload_size)
 {
     uint64_t sum = 0;
 
@@ -80,7 +80,7 @@ static bool sizes_are_valid(const Raftd__Peer__Raft *m, size_t payload_size)
     return sum == payload_size && sum <= PEER_PAYLOAD_MAX;
 }
 
-static bool runs_are_valid(const Raftd__Peer__Raft *m)
+static bool entry_term_runs_are_valid(const Raftd__Peer__Raft *m)
 {
     raft_term before = m->log_term > 0 ? m->log_term : 1;
     uint64_t sum = 0;
@@ -101,16 +101,17 @@ static bool message_is_valid(const Raftd__Peer__Raft *m, size_t payload_size)
 {
     size_t count = m->n_entry_sizes;
 
-    if (!head_is_valid(m) || !piece_is_valid(m, payload_size) || count > PEER_ENTRIES_MAX ||
-        m->index > FIELD_NUMBER_MAX - count || m->n_run_counts > count ||
-        m->n_run_terms != m->n_run_counts || m->n_run_types != m->n_run_counts) {
+    if (!common_fields_are_valid(m) || !snapshot_piece_is_valid(m, payload_size) ||
+        count > PEER_ENTRIES_MAX || m->index > FIELD_NUMBER_MAX - count ||
+        m->n_run_counts > count || m->n_run_terms != m->n_run_counts ||
+        m->n_run_types != m->n_run_counts) {
         return false;
     }
     if (count > 0 && (int)m->type != RAFT_MSG_APPEND) {
         return false;
     }
     size_t entries_size = (int)m->type == RAFT_MSG_SNAPSHOT ? 0 : payload_size;
-    return sizes_are_valid(m, entries_size) && runs_are_valid(m);
+    return entry_sizes_are_valid(m, entries_size) && entry_term_runs_are_valid(m);
 }
 
 /* Fills the arrays of `m` with the sizes of the entries, and with their terms and types as runs of
@@ -154,10 +155,10 @@ void peer_raft_encode(const struct raft_msg *msg, struct buf *out)
 
     rd_assert(msg->entries_count <= PEER_ENTRIES_MAX);
     m.type = (Raftd__Peer__RaftType)msg->type;
-    m.cluster = field_uuid(&msg->cluster);
+    m.cluster = field_wrap_uuid(&msg->cluster);
     COPY_FIELDS(RAFT_FIELDS, &m, msg);
     m.handover_reason = msg->handover_reason;
-    m.subject = msg->reason_subject;
+    m.subject = msg->reason_app_hash;
     m.early = true; /* a member of 0.9.0 takes part in an early election only with this flag */
     if (msg->entries_count > 0) {
         payload = entries_encode(msg, &m, &memory);
@@ -208,7 +209,7 @@ int peer_raft_decode(const Raftd__Peer__Raft *m, const struct frame *frame, stru
         .type = (enum raft_msg_type)m->type,
         .cluster = field_copy_uuid(&m->cluster),
         .handover_reason = m->handover_reason,
-        .reason_subject = m->subject,
+        .reason_app_hash = m->subject,
         .data = (int)m->type == RAFT_MSG_SNAPSHOT
                     ? field_copy_blob(frame->payload, frame->payload_size)
                     : NULL,

@@ -46,7 +46,7 @@ struct admin_call; /* one open request */
 
 enum { ADMIN_CALLS_MAX = 256 };
 
-enum admin_kind {
+enum admin_command_kind {
     ADMIN_ONCE = 1,
     ADMIN_RENEWAL, /* is answered once, and its client would lose a lease if it were disconnected */
     /* The remaining kinds identify the client as a sidecar. */
@@ -62,16 +62,16 @@ enum admin_kind {
 struct admin_command {
     const char *name; /* NULL: the end of the table */
     enum admin_permission permission;
-    enum admin_kind kind;
+    enum admin_command_kind kind;
     /* Returns NULL if the request is valid, and otherwise an error message. May be NULL. */
-    const char *(*check)(const struct admin_request *request);
+    const char *(*validate)(const struct admin_request *request);
     /* Answers the call once with admin_answer(), now or later. Before that it may send more
      * replies with admin_answer_more(). May take blobs out of the request. Its timeout_ms is
      * never 0. */
     void (*run)(void *server, struct admin_call *call, struct admin_request *request);
-    /* The value of admin_call_detail(). If `run` is NULL, this is the struct method with which the
-     * call engine answers the request. */
-    const void *detail;
+    /* The value of admin_call_handler_data(). If `run` is NULL, this is the struct method with
+     * which the call engine answers the request. */
+    const void *handler_data;
 };
 /* the commands for keys, leases and locks */
 extern const struct admin_command admin_native_commands[];
@@ -80,27 +80,28 @@ struct admin_ops {
     void *server;
     /* from admin_add_frontend(), for the commands that the call engine runs */
     struct frontend *frontend;
-    struct owners *owners;                     /* for requests that name a control group */
-    const struct admin_command *const *tables; /* NULL-terminated */
-    /* Returns true if this client (admin_call_client()) has a claim that it has not released
+    struct owners *owners;                             /* for requests that name a control group */
+    const struct admin_command *const *command_tables; /* NULL-terminated */
+    /* Returns true if this client (admin_call_client_id()) has a claim that it has not released
      * yet. */
-    bool (*holds)(void *server, uint64_t client);
+    bool (*client_has_claim)(void *server, uint64_t client);
     /* Called when the connection of a client that runs an application has ended. */
-    void (*gone)(void *server, uint64_t client, struct application *app);
-    /* Called by admin_reap() for each open call of a disconnected client. The call is then freed,
-     * and must not be answered. */
-    void (*cancel)(void *server, struct admin_call *call);
+    void (*on_application_gone)(void *server, uint64_t client, struct application *app);
+    /* Called by admin_free_closed_conns() for each open call of a disconnected client. The call is
+     * then freed, and must not be answered. */
+    void (*cancel_call)(void *server, struct admin_call *call);
 };
 
 struct admin_config {
     const char *socket_path;
-    uint32_t mode;
+    uint32_t socket_mode;
     uint32_t sidecars_max;
-    uint64_t descriptors; /* the process's limit of open files; a low one reduces sidecars_max */
+    uint64_t
+        open_files_limit; /* the process's limit of open files; a low one reduces sidecars_max */
 };
 
 uint32_t admin_watches_max(const struct admin_config *config);
-struct frontend *admin_add_frontend(struct calls *calls, uint32_t watches_max);
+struct frontend *admin_add_frontend(struct call_engine *calls, uint32_t watches_max);
 
 /* Starts listening on the admin socket, and replaces a stale socket file. Returns 0, or -RD_ECONFIG
  * after logging the reason: the path is too long, the directory is missing, or another raftd
@@ -122,7 +123,7 @@ enum admin_limit {
 };
 /* Returns the array of the socket's limits, indexed by enum admin_limit. */
 const struct client_limit *admin_limits(const struct admin *a);
-uint32_t admin_connections(const struct admin *a);
+uint32_t admin_connection_count(const struct admin *a);
 
 /* Stops taking new requests before a shutdown, after the socket file was removed. Clients can send
  * nothing more, so they know that exactly the requests that they could send were accepted. Each
@@ -143,10 +144,10 @@ bool admin_answer_more(struct admin_call *call, const void *json, size_t json_si
 
 /* Returns how many bytes of replies are still buffered for the call's connection. The caller should
  * send no more while there are many. */
-size_t admin_call_unsent(const struct admin_call *call);
+size_t admin_call_unsent_bytes(const struct admin_call *call);
 
 /* Returns the number that identifies the call's connection. Numbers are never reused. */
-uint64_t admin_call_client(const struct admin_call *call);
+uint64_t admin_call_client_id(const struct admin_call *call);
 
 bool admin_call_has_permission(const struct admin_call *call, enum admin_permission permission);
 /* Returns the credentials of the client that made the call. */
@@ -163,11 +164,11 @@ pid_t admin_application_pid(const struct application *app);
 /* Stores the server's token in the call, so that cancel() can find the server's request. */
 void admin_call_set_token(struct admin_call *call, uint64_t token);
 uint64_t admin_call_token(const struct admin_call *call);
-/* Returns the `detail` of the call's command. */
-const void *admin_call_detail(const struct admin_call *call);
+/* Returns the `handler_data` of the call's command. */
+const void *admin_call_handler_data(const struct admin_call *call);
 
 /* Takes buffered requests from the connections and runs their commands. Call it once per turn,
- * after calls_begin(). */
+ * after calls_begin_turn(). */
 void admin_take_requests(struct admin *a);
 /* Returns true if requests are still buffered, so that the next turn has to start at once. */
 bool admin_has_work(const struct admin *a);
@@ -175,6 +176,6 @@ bool admin_has_work(const struct admin *a);
  * longer reached. Call it once per turn. */
 void admin_flush(struct admin *a);
 /* Frees closed connections and cancels their open calls. Call it once per turn. */
-void admin_reap(struct admin *a);
+void admin_free_closed_conns(struct admin *a);
 
 #endif

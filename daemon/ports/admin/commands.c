@@ -7,9 +7,9 @@
 #include "base/minmax.h"
 #include "ports/admin/internal.h"
 
-static const struct admin_command *find(const struct admin_ops *ops, const char *name)
+static const struct admin_command *find_command(const struct admin_ops *ops, const char *name)
 {
-    for (const struct admin_command *const *table = ops->tables; *table; table++) {
+    for (const struct admin_command *const *table = ops->command_tables; *table; table++) {
         for (const struct admin_command *row = *table; row->name; row++) {
             if (row->name[0] == name[0] && strcmp(row->name, name) == 0) {
                 return row;
@@ -21,7 +21,7 @@ static const struct admin_command *find(const struct admin_ops *ops, const char 
 
 /* ---- Refusals ---- */
 
-static void refuse_unknown(struct admin_conn *c, const struct admin_request *r)
+static void refuse_unknown_command(struct admin_conn *c, const struct admin_request *r)
 {
     struct buf text = BUF_INIT;
 
@@ -30,7 +30,7 @@ static void refuse_unknown(struct admin_conn *c, const struct admin_request *r)
         buf_put_u8(&text, *p >= 0x20 && *p < 0x7f ? (uint8_t)*p : '?');
     }
     buf_put_str(&text, "': this raftd knows");
-    for (const struct admin_command *const *table = c->admin->ops.tables; *table; table++) {
+    for (const struct admin_command *const *table = c->admin->ops.command_tables; *table; table++) {
         for (const struct admin_command *row = *table; row->name; row++) {
             buf_printf(&text, " %s,", row->name);
         }
@@ -58,7 +58,7 @@ static void refuse_permission(struct admin_conn *c, const struct admin_request *
     admin_conn_reply(c, r->id, -RD_EPERMISSION, text, "");
 }
 
-static uint32_t timeout_of(const struct admin_request *r)
+static uint32_t request_timeout_ms(const struct admin_request *r)
 {
     if (r->timeout_ms == 0) {
         return ADMIN_TIMEOUT_DEFAULT_MS;
@@ -68,29 +68,29 @@ static uint32_t timeout_of(const struct admin_request *r)
 
 /* Returns true if the request identifies its client as a sidecar. `raftctl wait` sends the same
  * watch as a sidecar, but with `force`, and does not count. */
-static bool is_sidecar_request(enum admin_kind kind, const struct admin_request *r)
+static bool is_sidecar_request(enum admin_command_kind kind, const struct admin_request *r)
 {
     return kind >= ADMIN_LOCK_CANDIDATE && !(kind == ADMIN_WATCH && r->force);
 }
 
 void admin_command_run(struct admin_conn *c, struct admin_request *request)
 {
-    const struct admin_command *command = find(&c->admin->ops, request->command);
+    const struct admin_command *command = find_command(&c->admin->ops, request->command);
 
     if (!command) {
-        refuse_unknown(c, request);
+        refuse_unknown_command(c, request);
         return;
     }
-    if (!credentials_allow(&c->credentials, &c->admin->policy, command->permission)) {
+    if (!credentials_allow(&c->credentials, &c->admin->privilege_policy, command->permission)) {
         refuse_permission(c, request);
         return;
     }
-    if (c->admin->draining && c->awaits_release && command->kind != ADMIN_HOLDER) {
+    if (c->admin->draining && c->awaits_claim_release && command->kind != ADMIN_HOLDER) {
         admin_conn_reply(c, request->id, -RD_ENOT_READY,
                          "this raftd is stopping, nothing was done: ask another member", "");
         return;
     }
-    const char *wrong = command->check ? command->check(request) : NULL;
+    const char *wrong = command->validate ? command->validate(request) : NULL;
     if (wrong) {
         admin_conn_reply(c, request->id, -RD_EINVALID, wrong, "");
         return;
@@ -105,12 +105,12 @@ void admin_command_run(struct admin_conn *c, struct admin_request *request)
         admission_refuse_sidecar(c, request->id);
         return;
     }
-    request->timeout_ms = timeout_of(request);
+    request->timeout_ms = request_timeout_ms(request);
     struct admin_call *call = admin_call_open(c, request->id, command->kind);
-    call->detail = command->detail;
+    call->handler_data = command->handler_data;
     if (command->run) {
         command->run(c->admin->ops.server, call, request);
     } else {
-        admin_native_run(call, command->detail, request);
+        admin_start_engine_call(call, command->handler_data, request);
     }
 }

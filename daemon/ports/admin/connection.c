@@ -12,7 +12,7 @@
 
 /* ---- Connections ---- */
 
-static bool is_answered(const struct admin_conn *c)
+static bool has_sent_all_answers(const struct admin_conn *c)
 {
     return c->calls_open == 0 && c->out_sent == c->out.size;
 }
@@ -29,13 +29,13 @@ static bool stays_open_for_watches(const struct admin_conn *c)
 void admin_flush(struct admin *a)
 {
     replies_flush(a);
-    for (struct admin_conn *c = LIST_FIRST(&a->stalled), *next; c; c = next) {
-        next = LIST_NEXT(c, stalled_link);
-        if (c->ending || c->doomed) {
+    for (struct admin_conn *c = LIST_FIRST(&a->not_reading_conns), *next; c; c = next) {
+        next = LIST_NEXT(c, not_reading_link);
+        if (c->is_closing || c->awaits_free) {
             continue;
         }
-        requests_resume(c);
-        if (c->input_ended && is_answered(c) && !stays_open_for_watches(c)) {
+        requests_resume_reading(c);
+        if (c->input_ended && has_sent_all_answers(c) && !stays_open_for_watches(c)) {
             admin_conn_close_later(c);
         }
     }
@@ -53,7 +53,7 @@ static void refuse_connection(int fd, const char *why)
     (void)close(fd);
 }
 
-static bool accepted(void *admin, int fd, const struct sockaddr *from)
+static bool on_socket_accepted(void *admin, int fd, const struct sockaddr *from)
 {
     struct admin *a = admin;
     struct credentials who;
@@ -68,14 +68,14 @@ static bool accepted(void *admin, int fd, const struct sockaddr *from)
     c->admin = a;
     c->fd = fd;
     c->credentials = who;
-    c->may_change = credentials_allow(&who, &a->policy, ADMIN_CHANGE);
+    c->is_privileged = credentials_allow(&who, &a->privilege_policy, ADMIN_CHANGE);
     if (!admission_admit(c, why)) {
         credentials_done(&who);
         mem_free(c);
         refuse_connection(fd, why);
         return true;
     }
-    c->number = ++a->conns_ever;
+    c->client_id = ++a->last_client_id;
     LIST_INIT(&c->calls);
     c->read_event = event_new(a->base, fd, EV_READ | EV_PERSIST, requests_read_cb, c);
     c->write_event = event_new(a->base, fd, EV_WRITE, replies_write_cb, c);
@@ -97,8 +97,8 @@ void admin_drain(struct admin *a)
 
     a->draining = true;
     LIST_FOREACH (c, &a->conns, link) {
-        c->awaits_release = a->ops.holds(a->ops.server, c->number);
-        if (!c->awaits_release) {
+        c->awaits_claim_release = a->ops.client_has_claim(a->ops.server, c->client_id);
+        if (!c->awaits_claim_release) {
             (void)shutdown(c->fd, SHUT_RD); /* what is in the socket can still be read */
         }
     }
@@ -108,7 +108,8 @@ static bool expects_no_more_requests(const struct admin_conn *c)
 {
     const struct admin_ops *ops = &c->admin->ops;
 
-    return c->input_ended || (c->awaits_release && !ops->holds(ops->server, c->number));
+    return c->input_ended ||
+           (c->awaits_claim_release && !ops->client_has_claim(ops->server, c->client_id));
 }
 
 void admin_drop_slow_streams(struct admin *a)
@@ -116,7 +117,7 @@ void admin_drop_slow_streams(struct admin *a)
     struct admin_conn *c;
 
     LIST_FOREACH (c, &a->conns, link) {
-        if (c->blocked && c->streams_open > 0 && c->calls_open == 0) {
+        if (c->is_socket_full && c->streams_open > 0 && c->calls_open == 0) {
             admin_conn_close_later(c);
         }
     }
@@ -128,7 +129,7 @@ bool admin_is_drained(const struct admin *a)
     const struct admin_conn *c;
 
     LIST_FOREACH (c, &a->conns, link) {
-        if (!c->doomed && !(expects_no_more_requests(c) && is_answered(c))) {
+        if (!c->awaits_free && !(expects_no_more_requests(c) && has_sent_all_answers(c))) {
             return false;
         }
     }
@@ -141,27 +142,27 @@ static void conn_free(struct admin_conn *c)
     struct admin_call *call;
 
     while ((call = LIST_FIRST(&c->calls)) != NULL) {
-        if (call->native) {
-            calls_drop(call->native);
+        if (call->engine_call) {
+            calls_detach_client(call->engine_call);
         } else {
-            a->ops.cancel(a->ops.server, call);
+            a->ops.cancel_call(a->ops.server, call);
         }
         admin_call_close(call);
     }
-    if (c->application.is_present || c->application.is_exec) { /* an exec may wait for its name */
-        a->ops.gone(a->ops.server, c->number, &c->application);
+    if (c->application.is_connected || c->application.is_exec) { /* an exec may wait for its name */
+        a->ops.on_application_gone(a->ops.server, c->client_id, &c->application);
     }
-    if (c->dirty) {
-        TAILQ_REMOVE(&a->dirty, c, dirty_link);
+    if (c->needs_flush) {
+        TAILQ_REMOVE(&a->conns_to_flush, c, flush_link);
     }
-    requests_dequeue(c);
-    if (c->paused || c->input_ended) {
-        LIST_REMOVE(c, stalled_link);
+    requests_dequeue_conn(c);
+    if (c->is_read_paused || c->input_ended) {
+        LIST_REMOVE(c, not_reading_link);
     }
-    if (c->doomed) {
-        LIST_REMOVE(c, doomed_link);
+    if (c->awaits_free) {
+        LIST_REMOVE(c, to_free_link);
     }
-    admission_release(c);
+    admission_remove_conn(c);
     LIST_REMOVE(c, link);
     a->conns_count--;
     event_free(c->read_event);
@@ -173,14 +174,14 @@ static void conn_free(struct admin_conn *c)
     mem_free(c);
 }
 
-void admin_reap(struct admin *a)
+void admin_free_closed_conns(struct admin *a)
 {
-    while (!LIST_EMPTY(&a->doomed)) {
-        conn_free(LIST_FIRST(&a->doomed));
+    while (!LIST_EMPTY(&a->conns_to_free)) {
+        conn_free(LIST_FIRST(&a->conns_to_free));
     }
 }
 
-uint32_t admin_connections(const struct admin *a)
+uint32_t admin_connection_count(const struct admin *a)
 {
     return a->conns_count;
 }
@@ -190,7 +191,7 @@ void admin_visit_applications(struct admin *a, void (*visit)(void *server, struc
     struct admin_conn *c;
 
     LIST_FOREACH (c, &a->conns, link) {
-        if (c->application.is_present) {
+        if (c->application.is_connected) {
             visit(a->ops.server, &c->application);
         }
     }
@@ -202,15 +203,15 @@ static int open_listener(struct admin *a, const struct admin_config *config)
 {
     static struct listener_kind kind = {.module = "admin", .backlog = ADMIN_BACKLOG};
     const struct unix_socket_config local = {
-        .option = "[admin] socket", .path = config->socket_path, .mode = config->mode};
+        .option = "[admin] socket", .path = config->socket_path, .mode = config->socket_mode};
     int fd = -1;
-    int code = unix_socket_bind(&local, &a->file, &fd);
+    int code = unix_socket_bind(&local, &a->socket_file, &fd);
 
     if (code) {
         return code;
     }
-    a->listener = listener_open(a->base, &kind, accepted, a);
-    code = listener_add(a->listener, fd);
+    a->listener = listener_open(a->base, &kind, on_socket_accepted, a);
+    code = listener_add_socket(a->listener, fd);
     if (code) {
         log_error("admin", "cannot listen on the admin socket",
                   LOG_STR("socket", config->socket_path), LOG_STR("why", err_text(code)));
@@ -227,10 +228,10 @@ int admin_open(struct event_base *base, const struct admin_config *config,
     a->base = base;
     a->ops = *ops;
     LIST_INIT(&a->conns);
-    TAILQ_INIT(&a->dirty);
-    TAILQ_INIT(&a->queue);
+    TAILQ_INIT(&a->conns_to_flush);
+    TAILQ_INIT(&a->input_queue);
     admission_init(a, config);
-    a->policy.daemon_uid = geteuid();
+    a->privilege_policy.daemon_uid = geteuid();
     int code = open_listener(a, config);
     if (code) {
         admin_close(a);
@@ -245,12 +246,12 @@ void admin_close(struct admin *a)
     if (!a) {
         return;
     }
-    unix_socket_remove(&a->file);
+    unix_socket_remove(&a->socket_file);
     listener_free(a->listener);
     while (!LIST_EMPTY(&a->conns)) {
         conn_free(LIST_FIRST(&a->conns));
     }
-    mem_cache_done(&a->blocks);
+    mem_cache_done(&a->call_memory_cache);
     mem_free(a);
 }
 
@@ -258,14 +259,15 @@ void admin_set_group(struct admin *a, gid_t group)
 {
     struct admin_conn *c;
 
-    a->policy.group_set = true;
-    a->policy.group = group;
+    a->privilege_policy.has_admin_group = true;
+    a->privilege_policy.admin_gid = group;
     LIST_FOREACH (c, &a->conns, link) {
-        admission_set_privileged(c, credentials_allow(&c->credentials, &a->policy, ADMIN_CHANGE));
+        admission_set_privileged(
+            c, credentials_allow(&c->credentials, &a->privilege_policy, ADMIN_CHANGE));
     }
 }
 
 const struct unix_socket_file *admin_socket_file(const struct admin *a)
 {
-    return &a->file;
+    return &a->socket_file;
 }

@@ -7,7 +7,7 @@
 
 /* Stores the peer's supplementary groups in `out`. It first asks the kernel for the size, because a
  * process may be in up to 65,536 groups (NGROUPS_MAX). */
-static void groups_get(int fd, struct credentials *out)
+static void read_peer_groups(int fd, struct credentials *out)
 {
     socklen_t size = 0;
 
@@ -32,7 +32,7 @@ int credentials_get(int fd, struct credentials *out)
         return -errno;
     }
     *out = (struct credentials){.uid = peer.uid, .gid = peer.gid, .pid = peer.pid};
-    groups_get(fd, out);
+    read_peer_groups(fd, out);
     return 0;
 }
 
@@ -59,5 +59,5 @@ bool credentials_allow(const struct credentials *c, const struct credentials_pol
         return wanted == ADMIN_ASK;
     }
     return c->uid == 0 || c->uid == policy->daemon_uid ||
-           (policy->group_set && is_in_group(c, policy->group));
+           (policy->has_admin_group && is_in_group(c, policy->admin_gid));
 }

@@ -24,8 +24,8 @@ struct credentials {
 
 struct credentials_policy { /* users that may make changes, besides root */
     uid_t daemon_uid;
-    bool group_set;
-    gid_t group;
+    bool has_admin_group;
+    gid_t admin_gid;
 };
 
 /* Gets the credentials of the peer of a Unix socket from the kernel. Returns 0, or -errno, in which

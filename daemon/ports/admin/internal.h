@@ -1,7 +1,7 @@
 /* internal.h - struct admin, for the files of this directory only.
  *
- * A callback frees nothing. It marks a connection that ends as `doomed`; admin_reap() cancels
- * its calls and frees it. */
+ * A callback frees nothing. It marks a connection that ends as `doomed`; admin_free_closed_conns()
+ * cancels its calls and frees it. */
 #ifndef RAFTD_PORTS_ADMIN_INTERNAL_H
 #define RAFTD_PORTS_ADMIN_INTERNAL_H
 
@@ -45,104 +45,105 @@ enum {
 };
 
 struct admin_conn {
-    LIST_ENTRY(admin_conn) link;        /* admin->conns */
-    TAILQ_ENTRY(admin_conn) dirty_link; /* admin->dirty, while `dirty` */
-    TAILQ_ENTRY(admin_conn) queue_link; /* admin->queue, while `queued` */
+    LIST_ENTRY(admin_conn) link;              /* admin->conns */
+    TAILQ_ENTRY(admin_conn) flush_link;       /* admin->dirty, while `dirty` */
+    TAILQ_ENTRY(admin_conn) input_queue_link; /* admin->queue, while `has_queued_input` */
     TAILQ_ENTRY(admin_conn)
-    overflow_link;                       /* in the list of overflow connections, while it is one */
-    LIST_ENTRY(admin_conn) stalled_link; /* admin->stalled, while `paused` or `input_ended` */
-    LIST_ENTRY(admin_conn) doomed_link;  /* admin->doomed, while `doomed` */
+    overflow_link; /* in the list of overflow connections, while it is one */
+    LIST_ENTRY(admin_conn)
+    not_reading_link; /* admin->stalled, while `is_read_paused` or `input_ended` */
+    LIST_ENTRY(admin_conn) to_free_link; /* admin->doomed, while `doomed` */
     struct admin *admin;
-    uint64_t number; /* counts up from 1 */
+    uint64_t client_id; /* counts up from 1 */
     int fd;
     struct event *read_event, *write_event;
     struct credentials credentials;
-    struct client_origin origin;
-    bool may_change;
+    struct client_origin cgroup_origin;
+    bool is_privileged;
     bool is_overflow;
-    bool has_sent_data; /* raftd has received data on this connection */
-    bool dirty;         /* has output for admin_flush() */
-    bool blocked;       /* the socket is full; write_event is set */
-    bool queued;        /* `in` may have whole frames for admin_take_requests() */
-    bool paused;        /* not read, because of a limit */
+    bool has_received_data; /* raftd has received data on this connection */
+    bool needs_flush;       /* has output for admin_flush() */
+    bool is_socket_full;    /* the socket is full; write_event is set */
+    bool has_queued_input;  /* `in` may have whole frames for admin_take_requests() */
+    bool is_read_paused;    /* not read, because of a limit */
     struct application application;
-    bool awaits_release; /* not closed by admin_drain(): its `release` is still expected */
-    bool input_ended;    /* the client closed its sending side, and still reads */
-    bool ending;         /* broke the protocol: closed after the last reply, or at ends_at */
-    bool doomed;         /* freed by the next admin_reap() */
-    mono_ms ends_at;     /* while `ending` */
-    struct buf in;       /* received and not parsed: less than a frame and ADMIN_READ_SIZE */
+    bool awaits_claim_release; /* not closed by admin_drain(): its `release` is still expected */
+    bool input_ended;          /* the client closed its sending side, and still reads */
+    bool is_closing;  /* broke the protocol: closed after the last reply, or at close_deadline */
+    bool awaits_free; /* freed by the next admin_free_closed_conns() */
+    mono_ms close_deadline; /* while `is_closing` */
+    struct buf in;          /* received and not parsed: less than a frame and ADMIN_READ_SIZE */
     struct buf out;
-    /* the part of `out` that was sent; always less than half of it while `blocked` */
+    /* the part of `out` that was sent; always less than half of it while `is_socket_full` */
     size_t out_sent;
-    size_t stream_bytes; /* this connection's share of admin->stream_bytes */
-    size_t unread_bytes; /* this connection's share of admin->unread_bytes */
+    size_t stream_buffer_bytes; /* this connection's share of admin->stream_buffer_bytes */
+    size_t unread_reply_bytes;  /* this connection's share of admin->unread_reply_bytes */
     LIST_HEAD(, admin_call) calls;
-    const struct admin_call *waits_for; /* no request is taken until this call is answered */
-    uint32_t calls_open;                /* without watches */
+    const struct admin_call *blocking_call; /* no request is taken until this call is answered */
+    uint32_t calls_open;                    /* without watches */
     uint32_t watches_open, streams_open;
 };
 
 struct admin_call {
     LIST_ENTRY(admin_call) link; /* conn->calls */
     struct admin_conn *conn;
-    uint64_t id;         /* the client's number for the request */
-    uint64_t token;      /* the server's number for the request */
-    struct call *native; /* the engine's call; NULL if the server answers the request */
-    const void *detail;
-    enum admin_kind kind;
+    uint64_t id;              /* the client's number for the request */
+    uint64_t server_token;    /* the server's number for the request */
+    struct call *engine_call; /* the engine's call; NULL if the server answers the request */
+    const void *handler_data;
+    enum admin_command_kind kind;
 };
 
-struct admin_counts {
-    uint32_t residents, overflow;
+struct admin_conn_counts {
+    uint32_t regular, overflow;
 };
 
 struct admin_admission {
     struct client_limit limits[ADMIN_LIMITS];
-    const char *advice;                /* tells the operator how to allow more sidecars */
-    uint64_t descriptors;              /* client_limit_descriptors() */
-    TAILQ_HEAD(, admin_conn) overflow; /* overflow connections, longest silent first */
-    struct admin_counts all;
-    struct admin_counts of_user[ADMIN_USERS]; /* counts only unprivileged connections */
+    const char *sidecar_limit_advice;        /* tells the operator how to allow more sidecars */
+    uint64_t descriptors_max;                /* client_limit_usable_fds() */
+    TAILQ_HEAD(, admin_conn) overflow_conns; /* overflow connections, longest silent first */
+    struct admin_conn_counts total_counts;
+    struct admin_conn_counts counts_by_uid[ADMIN_USERS]; /* counts only unprivileged connections */
 };
 
 struct admin {
     struct event_base *base;
     struct admin_ops ops;
-    struct credentials_policy policy;
+    struct credentials_policy privilege_policy;
     struct listener *listener;
     bool draining;
-    struct unix_socket_file file;
-    LIST_HEAD(, admin_conn) conns, stalled, doomed;
+    struct unix_socket_file socket_file;
+    LIST_HEAD(, admin_conn) conns, not_reading_conns, conns_to_free;
     struct admin_admission admission;
-    TAILQ_HEAD(, admin_conn) dirty;
+    TAILQ_HEAD(, admin_conn) conns_to_flush;
     /* connections with buffered requests, in the order of service */
-    TAILQ_HEAD(, admin_conn) queue;
-    struct mem_cache blocks; /* memory for struct admin_call */
-    uint64_t conns_ever;
+    TAILQ_HEAD(, admin_conn) input_queue;
+    struct mem_cache call_memory_cache; /* memory for struct admin_call */
+    uint64_t last_client_id;
     uint32_t conns_count;
     uint32_t conns_queued;
     uint32_t calls_open;
-    size_t stream_bytes; /* for ADMIN_STREAM_BYTES_MAX */
-    size_t unread_bytes; /* for ADMIN_ASK_UNREAD_MAX */
+    size_t stream_buffer_bytes; /* for ADMIN_STREAM_BYTES_MAX */
+    size_t unread_reply_bytes;  /* for ADMIN_ASK_UNREAD_MAX */
     struct {
-        mono_ms since;
-        uint32_t lines;
-        uint64_t dropped; /* lines suppressed since the last one */
-    } log;
+        mono_ms log_window_start;
+        uint32_t lines_logged;
+        uint64_t lines_suppressed; /* lines suppressed since the last one */
+    } log_rate_limit;
     uint8_t read_buffer[ADMIN_READ_SIZE];
 };
 
 /* ---- replies.c ---- */
 
 /* Creates a call for a request, and counts it against the limits on open requests. */
-struct admin_call *admin_call_open(struct admin_conn *c, uint64_t id, enum admin_kind kind);
+struct admin_call *admin_call_open(struct admin_conn *c, uint64_t id, enum admin_command_kind kind);
 void admin_call_close(struct admin_call *call);
 /* Queues the reply to a request for which no call was opened. */
 void admin_conn_reply(struct admin_conn *c, uint64_t id, int code, const char *why,
                       const char *json);
 /* Logs and sends the reason why the input cannot be parsed, and then closes the connection. */
-void admin_conn_end(struct admin_conn *c, int code, const char *why);
+void admin_conn_log_and_dismiss(struct admin_conn *c, int code, const char *why);
 /* Sends an error reply and then closes the connection, without logging. */
 void admin_conn_dismiss(struct admin_conn *c, int code, const char *why);
 void admin_conn_close_later(struct admin_conn *c);
@@ -163,7 +164,7 @@ void admission_init(struct admin *a, const struct admin_config *config);
 bool admission_admit(struct admin_conn *c, char why[ADMIN_REFUSAL_SIZE]);
 /* Changes whether the connection is privileged, and updates the counts. It stays admitted. */
 void admission_set_privileged(struct admin_conn *c, bool may_change);
-void admission_release(struct admin_conn *c);
+void admission_remove_conn(struct admin_conn *c);
 /* Records that the connection has sent a request. An overflow connection becomes a resident if
  * there is room now, and otherwise the most recently active overflow connection. */
 void admission_record_request(struct admin_conn *c, bool renews);
@@ -175,14 +176,14 @@ void admission_report_limit(struct admin *a, enum admin_limit limit);
 /* requests.c: buffers input when the socket is readable. admin_take_requests() parses it later. */
 void requests_read_cb(evutil_socket_t fd, short what, void *conn);
 /* requests.c: resumes a paused connection if no limit is reached any more. */
-void requests_resume(struct admin_conn *c);
+void requests_resume_reading(struct admin_conn *c);
 /* Removes the connection from the queue of admin_take_requests(), if it is queued. */
-void requests_dequeue(struct admin_conn *c);
+void requests_dequeue_conn(struct admin_conn *c);
 
 /* native.c: starts a request about keys, leases or locks in the call engine. Takes ownership of the
  * request's blobs. */
-void admin_native_run(struct admin_call *call, const struct method *method,
-                      struct admin_request *r);
+void admin_start_engine_call(struct admin_call *call, const struct method *method,
+                             struct admin_request *r);
 
 /* commands.c: runs or refuses a decoded request. The caller still owns the request. */
 void admin_command_run(struct admin_conn *c, struct admin_request *request);

@@ -10,22 +10,22 @@
 
 /* ---- Calls ---- */
 
-static uint32_t *count_of(struct admin_conn *c, enum admin_kind kind)
+static uint32_t *open_call_counter(struct admin_conn *c, enum admin_command_kind kind)
 {
     return kind == ADMIN_WATCH    ? &c->watches_open
            : kind == ADMIN_STREAM ? &c->streams_open
                                   : &c->calls_open;
 }
 
-struct admin_call *admin_call_open(struct admin_conn *c, uint64_t id, enum admin_kind kind)
+struct admin_call *admin_call_open(struct admin_conn *c, uint64_t id, enum admin_command_kind kind)
 {
     struct admin *a = c->admin;
-    struct admin_call *call = mem_cache_take(&a->blocks, sizeof *call);
+    struct admin_call *call = mem_cache_take(&a->call_memory_cache, sizeof *call);
 
     *call = (struct admin_call){.conn = c, .id = id, .kind = kind};
     LIST_INSERT_HEAD(&c->calls, call, link);
-    *count_of(c, kind) += 1;
-    a->calls_open += count_of(c, kind) == &c->calls_open;
+    *open_call_counter(c, kind) += 1;
+    a->calls_open += open_call_counter(c, kind) == &c->calls_open;
     return call;
 }
 
@@ -35,15 +35,15 @@ void admin_call_close(struct admin_call *call)
     struct admin *a = c->admin;
 
     LIST_REMOVE(call, link);
-    c->waits_for = c->waits_for == call ? NULL : c->waits_for;
-    *count_of(c, call->kind) -= 1;
-    a->calls_open -= count_of(c, call->kind) == &c->calls_open;
-    mem_cache_give(&a->blocks, call);
+    c->blocking_call = c->blocking_call == call ? NULL : c->blocking_call;
+    *open_call_counter(c, call->kind) -= 1;
+    a->calls_open -= open_call_counter(c, call->kind) == &c->calls_open;
+    mem_cache_return_block(&a->call_memory_cache, call);
 }
 
-uint64_t admin_call_client(const struct admin_call *call)
+uint64_t admin_call_client_id(const struct admin_call *call)
 {
-    return call->conn->number;
+    return call->conn->client_id;
 }
 
 struct application *admin_call_application(struct admin_call *call)
@@ -53,7 +53,8 @@ struct application *admin_call_application(struct admin_call *call)
 
 bool admin_call_has_permission(const struct admin_call *call, enum admin_permission permission)
 {
-    return credentials_allow(&call->conn->credentials, &call->conn->admin->policy, permission);
+    return credentials_allow(&call->conn->credentials, &call->conn->admin->privilege_policy,
+                             permission);
 }
 
 const struct credentials *admin_call_credentials(const struct admin_call *call)
@@ -70,17 +71,17 @@ pid_t admin_application_pid(const struct application *app)
 
 void admin_call_set_token(struct admin_call *call, uint64_t token)
 {
-    call->token = token;
+    call->server_token = token;
 }
 
 uint64_t admin_call_token(const struct admin_call *call)
 {
-    return call->token;
+    return call->server_token;
 }
 
-const void *admin_call_detail(const struct admin_call *call)
+const void *admin_call_handler_data(const struct admin_call *call)
 {
-    return call->detail;
+    return call->handler_data;
 }
 
 /* ---- Replies ---- */
@@ -89,21 +90,21 @@ bool admin_may_log(struct admin *a, uint64_t *dropped)
 {
     mono_ms now = mono_now_ms();
 
-    if (now - a->log.since >= 1000) {
-        a->log.since = now;
-        a->log.lines = 0;
+    if (now - a->log_rate_limit.log_window_start >= 1000) {
+        a->log_rate_limit.log_window_start = now;
+        a->log_rate_limit.lines_logged = 0;
     }
-    if (a->log.lines == ADMIN_LOG_LINES_MAX) {
-        a->log.dropped++;
+    if (a->log_rate_limit.lines_logged == ADMIN_LOG_LINES_MAX) {
+        a->log_rate_limit.lines_suppressed++;
         return false;
     }
-    a->log.lines++;
-    *dropped = a->log.dropped;
-    a->log.dropped = 0;
+    a->log_rate_limit.lines_logged++;
+    *dropped = a->log_rate_limit.lines_suppressed;
+    a->log_rate_limit.lines_suppressed = 0;
     return true;
 }
 
-static void log_closed(struct admin_conn *c, const char *why)
+static void log_closed_connection(struct admin_conn *c, const char *why)
 {
     uint64_t dropped;
 
@@ -114,37 +115,38 @@ static void log_closed(struct admin_conn *c, const char *why)
     }
 }
 
-/* Updates the connection's share of admin->stream_bytes. It counts the capacity, because a buffer
- * keeps its memory until all of it is sent. */
+/* Updates the connection's share of admin->stream_buffer_bytes. It counts the capacity, because a
+ * buffer keeps its memory until all of it is sent. */
 static void count_stream_bytes(struct admin_conn *c)
 {
-    bool counts = !c->doomed && c->out.capacity > ADMIN_OUTPUT_PAUSE &&
-                  (c->streams_open > 0 || c->stream_bytes > 0);
+    bool counts = !c->awaits_free && c->out.capacity > ADMIN_OUTPUT_PAUSE &&
+                  (c->streams_open > 0 || c->stream_buffer_bytes > 0);
 
-    c->admin->stream_bytes -= c->stream_bytes;
-    c->stream_bytes = counts ? c->out.capacity : 0;
-    c->admin->stream_bytes += c->stream_bytes;
+    c->admin->stream_buffer_bytes -= c->stream_buffer_bytes;
+    c->stream_buffer_bytes = counts ? c->out.capacity : 0;
+    c->admin->stream_buffer_bytes += c->stream_buffer_bytes;
 }
 
-/* Updates the connection's share of admin->unread_bytes. The total is limited, because each local
- * user could open thousands of connections and read from none of them. */
+/* Updates the connection's share of admin->unread_reply_bytes. The total is limited, because each
+ * local user could open thousands of connections and read from none of them. */
 static void count_unread_bytes(struct admin_conn *c)
 {
-    c->admin->unread_bytes -= c->unread_bytes;
-    c->unread_bytes = !c->doomed && !c->may_change && c->blocked ? c->out.capacity : 0;
-    c->admin->unread_bytes += c->unread_bytes;
+    c->admin->unread_reply_bytes -= c->unread_reply_bytes;
+    c->unread_reply_bytes =
+        !c->awaits_free && !c->is_privileged && c->is_socket_full ? c->out.capacity : 0;
+    c->admin->unread_reply_bytes += c->unread_reply_bytes;
 }
 
 bool admin_stream_buffers_are_full(const struct admin *a)
 {
-    return a->stream_bytes > ADMIN_STREAM_BYTES_MAX;
+    return a->stream_buffer_bytes > ADMIN_STREAM_BYTES_MAX;
 }
 
 void admin_conn_close_later(struct admin_conn *c)
 {
-    if (!c->doomed) {
-        c->doomed = true;
-        LIST_INSERT_HEAD(&c->admin->doomed, c, doomed_link);
+    if (!c->awaits_free) {
+        c->awaits_free = true;
+        LIST_INSERT_HEAD(&c->admin->conns_to_free, c, to_free_link);
         count_stream_bytes(c);
         count_unread_bytes(c);
     }
@@ -153,18 +155,20 @@ void admin_conn_close_later(struct admin_conn *c)
 static void limit_unread_bytes(struct admin_conn *c)
 {
     count_unread_bytes(c);
-    if (c->unread_bytes > 0 && c->admin->unread_bytes > ADMIN_ASK_UNREAD_MAX) {
-        log_closed(c, "its replies are not read, and those of unprivileged users take 64 MiB");
+    if (c->unread_reply_bytes > 0 && c->admin->unread_reply_bytes > ADMIN_ASK_UNREAD_MAX) {
+        log_closed_connection(
+            c, "its replies are not read, and those of unprivileged users take 64 MiB");
         admin_conn_close_later(c);
     }
 }
 
-static void conn_put(struct admin_conn *c, uint64_t id, int code, bool more, uint32_t leader,
-                     const char *message, const void *json, size_t json_size)
+static void conn_queue_reply(struct admin_conn *c, uint64_t id, int code, bool more,
+                             uint32_t leader, const char *message, const void *json,
+                             size_t json_size)
 {
     struct admin *a = c->admin;
 
-    if (c->doomed) {
+    if (c->awaits_free) {
         return;
     }
     if (admin_reply_put(&c->out, id, code, more, leader, message, json, json_size)) {
@@ -174,37 +178,37 @@ static void conn_put(struct admin_conn *c, uint64_t id, int code, bool more, uin
     }
     count_stream_bytes(c);
     if (c->out.size - c->out_sent > ADMIN_OUTPUT_MAX) {
-        log_closed(c, "8 MiB of replies are not read");
+        log_closed_connection(c, "8 MiB of replies are not read");
         admin_conn_close_later(c);
         return;
     }
     limit_unread_bytes(c);
-    if (!c->dirty) {
-        c->dirty = true;
-        TAILQ_INSERT_TAIL(&a->dirty, c, dirty_link);
+    if (!c->needs_flush) {
+        c->needs_flush = true;
+        TAILQ_INSERT_TAIL(&a->conns_to_flush, c, flush_link);
     }
 }
 
 void admin_conn_reply(struct admin_conn *c, uint64_t id, int code, const char *why,
                       const char *json)
 {
-    conn_put(c, id, code, false, 0, why, json, strlen(json));
+    conn_queue_reply(c, id, code, false, 0, why, json, strlen(json));
 }
 
 void admin_answer(struct admin_call *call, int code, uint32_t leader, const char *message,
                   const void *json, size_t json_size)
 {
-    conn_put(call->conn, call->id, code, false, leader, message, json, json_size);
+    conn_queue_reply(call->conn, call->id, code, false, leader, message, json, json_size);
     admin_call_close(call);
 }
 
 bool admin_answer_more(struct admin_call *call, const void *json, size_t json_size)
 {
-    conn_put(call->conn, call->id, 0, true, 0, NULL, json, json_size);
-    return !call->conn->doomed;
+    conn_queue_reply(call->conn, call->id, 0, true, 0, NULL, json, json_size);
+    return !call->conn->awaits_free;
 }
 
-size_t admin_call_unsent(const struct admin_call *call)
+size_t admin_call_unsent_bytes(const struct admin_call *call)
 {
     return call->conn->out.size - call->conn->out_sent;
 }
@@ -217,30 +221,30 @@ static void conn_wait_writable(struct admin_conn *c)
 {
     mono_ms now = mono_now_ms();
 
-    c->blocked = true;
+    c->is_socket_full = true;
     limit_unread_bytes(c);
-    if (c->ending && now >= c->ends_at) {
+    if (c->is_closing && now >= c->close_deadline) {
         admin_conn_close_later(c);
         return;
     }
-    uint64_t left = c->ending ? c->ends_at - now : ADMIN_CROWDED_MS;
+    uint64_t left = c->is_closing ? c->close_deadline - now : ADMIN_CROWDED_MS;
     (void)event_add(c->write_event, MONO_TIMEVAL(left));
 }
 
 void admin_conn_dismiss(struct admin_conn *c, int code, const char *why)
 {
     admin_conn_reply(c, 0, code, why, "");
-    c->ending = true;
-    c->ends_at = mono_now_ms() + ADMIN_ENDING_MS;
+    c->is_closing = true;
+    c->close_deadline = mono_now_ms() + ADMIN_ENDING_MS;
     (void)event_del(c->read_event);
-    if (c->blocked) {
+    if (c->is_socket_full) {
         conn_wait_writable(c); /* restarts the wait with the new time limit */
     }
 }
 
-void admin_conn_end(struct admin_conn *c, int code, const char *why)
+void admin_conn_log_and_dismiss(struct admin_conn *c, int code, const char *why)
 {
-    log_closed(c, why);
+    log_closed_connection(c, why);
     admin_conn_dismiss(c, code, why);
 }
 
@@ -249,7 +253,7 @@ void admin_conn_end(struct admin_conn *c, int code, const char *why)
 static void conn_trim_output(struct admin_conn *c)
 {
     if (c->out_sent >= c->out.size - c->out_sent) {
-        buf_drop(&c->out, c->out_sent);
+        buf_drop_front(&c->out, c->out_sent);
         c->out_sent = 0;
     }
 }
@@ -272,11 +276,11 @@ static void conn_send(struct admin_conn *c)
     c->out.size = 0;
     c->out_sent = 0;
     count_unread_bytes(c);
-    if (c->out.capacity > (c->may_change ? ADMIN_OUTPUT_PAUSE : ADMIN_ASK_BUFFER_SIZE)) {
+    if (c->out.capacity > (c->is_privileged ? ADMIN_OUTPUT_PAUSE : ADMIN_ASK_BUFFER_SIZE)) {
         buf_done(&c->out);
         count_stream_bytes(c);
     }
-    if (c->ending) {
+    if (c->is_closing) {
         admin_conn_close_later(c);
     }
 }
@@ -286,15 +290,15 @@ void replies_write_cb(evutil_socket_t fd, short what, void *arg)
     struct admin_conn *c = arg;
 
     (void)fd;
-    c->blocked = false;
-    if (c->doomed) {
+    c->is_socket_full = false;
+    if (c->awaits_free) {
         return;
     }
-    if (what & EV_TIMEOUT && c->ending) {
+    if (what & EV_TIMEOUT && c->is_closing) {
         admin_conn_close_later(c);
-    } else if (!(what & EV_WRITE) && c->stream_bytes > 0 &&
+    } else if (!(what & EV_WRITE) && c->stream_buffer_bytes > 0 &&
                admin_stream_buffers_are_full(c->admin)) {
-        log_closed(c, "its events are not read, and all unread events take 64 MiB");
+        log_closed_connection(c, "its events are not read, and all unread events take 64 MiB");
         admin_conn_close_later(c);
     } else {
         conn_send(c);
@@ -305,10 +309,10 @@ void replies_flush(struct admin *a)
 {
     struct admin_conn *c;
 
-    while ((c = TAILQ_FIRST(&a->dirty)) != NULL) {
-        TAILQ_REMOVE(&a->dirty, c, dirty_link);
-        c->dirty = false;
-        if (!c->doomed && !c->blocked) {
+    while ((c = TAILQ_FIRST(&a->conns_to_flush)) != NULL) {
+        TAILQ_REMOVE(&a->conns_to_flush, c, flush_link);
+        c->needs_flush = false;
+        if (!c->awaits_free && !c->is_socket_full) {
             conn_send(c);
         }
     }

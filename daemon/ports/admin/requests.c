@@ -14,11 +14,11 @@
 /* Returns true if a limit forbids taking more requests from the connection. A client with little
  * input may have one call beyond ADMIN_OPEN_MAX, because without a quorum each sidecar has an open
  * call, and an operator still needs `status`. */
-static bool must_pause(const struct admin_conn *c)
+static bool must_pause_reading(const struct admin_conn *c)
 {
     const bool has_its_share = c->calls_open > 0 || c->in.size > ADMIN_SMALL_INPUT;
 
-    return c->waits_for || c->calls_open >= ADMIN_CALLS_MAX ||
+    return c->blocking_call || c->calls_open >= ADMIN_CALLS_MAX ||
            (has_its_share && c->admin->calls_open >= ADMIN_OPEN_MAX) ||
            c->out.size - c->out_sent > ADMIN_OUTPUT_PAUSE;
 }
@@ -27,45 +27,46 @@ static bool must_pause(const struct admin_conn *c)
  * paused. */
 static void conn_set_paused(struct admin_conn *c, bool paused)
 {
-    if (c->paused == paused) {
+    if (c->is_read_paused == paused) {
         return;
     }
-    c->paused = paused;
+    c->is_read_paused = paused;
     if (paused) {
-        LIST_INSERT_HEAD(&c->admin->stalled, c, stalled_link);
+        LIST_INSERT_HEAD(&c->admin->not_reading_conns, c, not_reading_link);
         (void)event_del(c->read_event);
     } else {
-        LIST_REMOVE(c, stalled_link);
+        LIST_REMOVE(c, not_reading_link);
         (void)event_add(c->read_event, NULL);
     }
 }
 
 /* ---- Requests ---- */
 
-static void conn_bad_frame(struct admin_conn *c, int code)
+static void conn_refuse_bad_frame(struct admin_conn *c, int code)
 {
     char why[160];
 
     if (code != -RD_ETOO_LARGE) {
-        admin_conn_end(c, -RD_EINVALID, "this is not a frame of raftd's admin protocol, version 1");
+        admin_conn_log_and_dismiss(c, -RD_EINVALID,
+                                   "this is not a frame of raftd's admin protocol, version 1");
         return;
     }
     (void)snprintf(why, sizeof why, "a request frame has at most %d bytes%s",
-                   c->may_change ? FRAME_ADMIN_MAX : ADMIN_ASK_FRAME_MAX,
-                   c->may_change ? "" : " from a user who may only ask for the leader");
-    admin_conn_end(c, c->may_change ? code : -RD_EPERMISSION, why);
+                   c->is_privileged ? FRAME_ADMIN_MAX : ADMIN_ASK_FRAME_MAX,
+                   c->is_privileged ? "" : " from a user who may only ask for the leader");
+    admin_conn_log_and_dismiss(c, c->is_privileged ? code : -RD_EPERMISSION, why);
 }
 
-static void conn_request(struct admin_conn *c, const struct frame *frame)
+static void conn_run_request(struct admin_conn *c, const struct frame *frame)
 {
     struct admin_request request;
 
     request.id = 0;
     int code = admin_request_decode(frame, &request);
     if (code == -RD_ETOO_LARGE) {
-        admin_conn_reply(c, request.id, code, request.text, "");
+        admin_conn_reply(c, request.id, code, request.text_argument, "");
     } else if (code) {
-        admin_conn_end(c, -RD_EINVALID, "the request cannot be decoded");
+        admin_conn_log_and_dismiss(c, -RD_EINVALID, "the request cannot be decoded");
     } else {
         admin_command_run(c, &request);
         admin_request_done(&request);
@@ -86,26 +87,27 @@ static void conn_trim_input(struct admin_conn *c)
 }
 
 /* Takes at most `most` complete frames, as far as the limits allow. Returns their number. */
-static uint32_t conn_take(struct admin_conn *c, uint32_t most)
+static uint32_t conn_run_buffered_frames(struct admin_conn *c, uint32_t most)
 {
-    size_t max = c->may_change ? FRAME_ADMIN_MAX : ADMIN_ASK_FRAME_MAX;
+    size_t max = c->is_privileged ? FRAME_ADMIN_MAX : ADMIN_ASK_FRAME_MAX;
     uint32_t taken = 0;
     size_t at = 0;
 
-    while (!c->doomed && !c->ending && !must_pause(c) && taken < most && at < c->in.size) {
+    while (!c->awaits_free && !c->is_closing && !must_pause_reading(c) && taken < most &&
+           at < c->in.size) {
         struct frame frame;
         int found = frame_parse(c->in.data + at, c->in.size - at, max, &frame, NULL);
         if (found < 0) {
-            conn_bad_frame(c, found);
+            conn_refuse_bad_frame(c, found);
         }
         if (found <= 0) {
             break;
         }
-        conn_request(c, &frame);
-        at += frame.total;
+        conn_run_request(c, &frame);
+        at += frame.total_size;
         taken++;
     }
-    buf_drop(&c->in, at);
+    buf_drop_front(&c->in, at);
     conn_trim_input(c);
     return taken;
 }
@@ -118,40 +120,40 @@ static void conn_enqueue(struct admin_conn *c)
 {
     struct admin *a = c->admin;
 
-    c->queued = true;
-    if (c->is_overflow && !c->has_sent_data) {
-        TAILQ_INSERT_HEAD(&a->queue, c, queue_link);
+    c->has_queued_input = true;
+    if (c->is_overflow && !c->has_received_data) {
+        TAILQ_INSERT_HEAD(&a->input_queue, c, input_queue_link);
     } else {
-        TAILQ_INSERT_TAIL(&a->queue, c, queue_link);
+        TAILQ_INSERT_TAIL(&a->input_queue, c, input_queue_link);
     }
-    c->has_sent_data = true;
+    c->has_received_data = true;
     a->conns_queued++;
 }
 
-void requests_dequeue(struct admin_conn *c)
+void requests_dequeue_conn(struct admin_conn *c)
 {
     struct admin *a = c->admin;
 
-    if (c->queued) {
-        c->queued = false;
-        TAILQ_REMOVE(&a->queue, c, queue_link);
+    if (c->has_queued_input) {
+        c->has_queued_input = false;
+        TAILQ_REMOVE(&a->input_queue, c, input_queue_link);
         a->conns_queued--;
     }
 }
 
 /* Runs up to `most` requests of one connection, and then requeues, pauses or resumes the
  * connection. Returns the number of requests. */
-static uint32_t conn_visit(struct admin_conn *c, uint32_t most)
+static uint32_t conn_run_and_requeue(struct admin_conn *c, uint32_t most)
 {
-    requests_dequeue(c);
-    uint32_t taken = conn_take(c, most);
-    if (c->doomed || c->ending) {
+    requests_dequeue_conn(c);
+    uint32_t taken = conn_run_buffered_frames(c, most);
+    if (c->awaits_free || c->is_closing) {
         return taken;
     }
     if (taken == most && c->in.size) {
         conn_enqueue(c); /* there may be more */
     } else {
-        conn_set_paused(c, must_pause(c));
+        conn_set_paused(c, must_pause_reading(c));
     }
     return taken;
 }
@@ -159,30 +161,30 @@ static uint32_t conn_visit(struct admin_conn *c, uint32_t most)
 void admin_take_requests(struct admin *a)
 {
     uint32_t left = ADMIN_REQUESTS_MAX;
-    struct admin_conn *c = TAILQ_FIRST(&a->queue);
+    struct admin_conn *c = TAILQ_FIRST(&a->input_queue);
 
     if (!c) {
         return;
     }
     uint32_t share = max_u32(left / a->conns_queued, 1);
-    for (; c && left > 0; c = TAILQ_FIRST(&a->queue)) {
-        left -= conn_visit(c, min_u32(share, left));
+    for (; c && left > 0; c = TAILQ_FIRST(&a->input_queue)) {
+        left -= conn_run_and_requeue(c, min_u32(share, left));
     }
-    TAILQ_FOREACH (c, &a->queue, queue_link) {
+    TAILQ_FOREACH (c, &a->input_queue, input_queue_link) {
         conn_set_paused(c, true);
     }
 }
 
 bool admin_has_work(const struct admin *a)
 {
-    return !TAILQ_EMPTY(&a->queue);
+    return !TAILQ_EMPTY(&a->input_queue);
 }
 
 /* Resumes a paused connection if no limit is reached. Input that was buffered before the pause is
  * handled before more is read. */
-void requests_resume(struct admin_conn *c)
+void requests_resume_reading(struct admin_conn *c)
 {
-    if (!c->paused || c->queued || must_pause(c)) {
+    if (!c->is_read_paused || c->has_queued_input || must_pause_reading(c)) {
         return;
     }
     if (c->in.size) {
@@ -205,7 +207,7 @@ static void conn_input_ended(struct admin_conn *c)
         return;
     }
     c->input_ended = true;
-    LIST_INSERT_HEAD(&c->admin->stalled, c, stalled_link);
+    LIST_INSERT_HEAD(&c->admin->not_reading_conns, c, not_reading_link);
     (void)event_del(c->read_event);
     buf_done(&c->in); /* at most an incomplete frame */
 }
@@ -218,11 +220,11 @@ void requests_read_cb(evutil_socket_t fd, short what, void *arg)
     struct admin *a = c->admin;
 
     (void)what;
-    if (c->doomed || c->ending || c->queued) {
+    if (c->awaits_free || c->is_closing || c->has_queued_input) {
         return;
     }
     ssize_t n =
-        recv(fd, a->read_buffer, c->may_change ? ADMIN_READ_SIZE : ADMIN_ASK_BUFFER_SIZE, 0);
+        recv(fd, a->read_buffer, c->is_privileged ? ADMIN_READ_SIZE : ADMIN_ASK_BUFFER_SIZE, 0);
     if (n > 0) {
         buf_put(&c->in, a->read_buffer, (size_t)n);
         conn_enqueue(c);

@@ -1,8 +1,8 @@
 /* api.h - the [api] port: passes etcd's v3 calls and raftd's own paths to the call engine, as JSON
  * over HTTP and as gRPC (raftd-api(7)).
  *
- * One turn: api_take_requests() after calls_begin(), and api_turn() after calls_run().
- * Threads: loop thread only.
+ * One turn: api_take_requests() after calls_begin_turn(), and api_turn() after
+ * calls_run_ready_steps(). Threads: loop thread only.
  * Ownership: the engine is borrowed. calls_done() comes before api_close(). */
 #ifndef RAFTD_PORTS_API_API_H
 #define RAFTD_PORTS_API_API_H
@@ -15,7 +15,8 @@
 
 struct api;
 
-struct api_probes { /* what the daemon answers to /readyz and /metrics, as on the [http] port */
+struct
+    api_health_callbacks { /* what the daemon answers to /readyz and /metrics, as on the [http] port */
     void *server;
     bool (*put_ready)(void *server, bool verbose, struct buf *out); /* returns false if not ready */
     void (*put_metrics)(void *server, bool with_names, struct buf *out);
@@ -26,18 +27,18 @@ struct api_config {
     struct tls_context *tls;   /* NULL for plain HTTP; reference-counted */
     /* NULL if no credentials are needed. api_open() takes ownership, even if it fails. */
     struct users *users;
-    struct owners *owners;        /* borrowed */
-    bool is_open;                 /* other hosts may connect */
-    const struct buf *host_names; /* as in http_server_config */
-    struct http_screen screen;    /* must pass each client on to api_accept_client() */
+    struct owners *lease_owners;             /* borrowed */
+    bool allows_remote_hosts;                /* other hosts may connect */
+    const struct buf *accepted_host_names;   /* as in http_server_config */
+    struct http_client_filter client_filter; /* must pass each client on to api_accept_client() */
     uint32_t streams_max;
-    uint64_t descriptors;   /* the process's limit of open files */
-    struct cursor document; /* the answer to /v1/openapi.json; borrowed */
-    struct api_probes probes;
+    uint64_t open_files_limit;  /* the process's limit of open files */
+    struct cursor openapi_json; /* the answer to /v1/openapi.json; borrowed */
+    struct api_health_callbacks health_callbacks;
 };
 
 /* Opens the [api] port. Returns 0, or -RD_ENO_ADDRESS or -RD_ECONFIG after logging the reason. */
-int api_open(struct event_base *base, struct calls *calls, const struct api_config *config,
+int api_open(struct event_base *base, struct call_engine *calls, const struct api_config *config,
              struct api **out);
 /* Closes the port and its connections, and frees `a`, which may be NULL. */
 void api_close(struct api *a);
@@ -55,7 +56,7 @@ mono_ms api_due(const struct api *a); /* Returns when the port next needs a turn
 void api_drain(struct api *a);
 bool api_is_drained(const struct api *a);
 
-/* Returns the array of the port's limits, indexed by enum limit. */
+/* Returns the array of the port's limits, indexed by enum frontend_limit. */
 const struct client_limit *api_limits(const struct api *a);
 /* Records that other clients of raftd use `count` descriptors now. If too few are left, the port
  * accepts fewer connections. */
@@ -63,7 +64,8 @@ void api_set_descriptors_used_elsewhere(struct api *a, uint64_t count);
 
 struct api_stats {
     struct http_stats http;
-    uint64_t unavailable, denied; /* requests that failed with 503, and with 401 or 403 */
+    uint64_t unavailable_errors,
+        denied_requests; /* requests that failed with 503, and with 401 or 403 */
     uint64_t watches_cancelled;
 };
 void api_stats_get(const struct api *a, struct api_stats *out);

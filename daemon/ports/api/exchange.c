@@ -23,26 +23,26 @@ enum { VALUES_COUNTED = 1 << 20 };
 struct backlog_item {
     STAILQ_ENTRY(backlog_item) link;
     struct pool pool; /* also holds this item */
-    struct transcoder json;
-    size_t size, memory;
+    struct transcoder json_encoder;
+    size_t json_size, memory_bytes;
     bool is_stream, has_begun;
 };
 
 struct exchange *exchange_new(struct exchange_shared *shared, struct http_request *request)
 {
-    struct exchange *x = mem_cache_take(&shared->blocks, sizeof *x);
+    struct exchange *x = mem_cache_take(&shared->exchange_memory_cache, sizeof *x);
 
     *x = (struct exchange){
-        .shared = shared, .request = request, .status = 200, .body = &shared->body};
+        .shared = shared, .request = request, .status = 200, .reply_body = &shared->reply_body};
     STAILQ_INIT(&x->backlog);
     return x;
 }
 
 static void clear_body(struct exchange *x)
 {
-    x->body->size = 0;
-    if (x->body->capacity > BODY_KEPT_MAX) {
-        buf_done(x->body);
+    x->reply_body->size = 0;
+    if (x->reply_body->capacity > BODY_KEPT_MAX) {
+        buf_done(x->reply_body);
     }
 }
 
@@ -51,26 +51,26 @@ static bool has_backlog(const struct exchange *x)
     return !STAILQ_EMPTY(&x->backlog);
 }
 
-static void drop_first(struct exchange *x)
+static void drop_first_backlog_item(struct exchange *x)
 {
     struct backlog_item *item = STAILQ_FIRST(&x->backlog);
 
     STAILQ_REMOVE_HEAD(&x->backlog, link);
-    x->backlog_memory -= item->memory;
+    x->backlog_memory -= item->memory_bytes;
     pool_done(&item->pool);
 }
 
 static void exchange_free(struct exchange *x)
 {
     if (has_backlog(x)) {
-        TAILQ_REMOVE(&x->shared->sending, x, link);
-        buf_done(&x->last);
+        TAILQ_REMOVE(&x->shared->with_backlog, x, link);
+        buf_done(&x->final_bytes);
     }
     while (has_backlog(x)) {
-        drop_first(x);
+        drop_first_backlog_item(x);
     }
     clear_body(x);
-    mem_cache_give(&x->shared->blocks, x);
+    mem_cache_return_block(&x->shared->exchange_memory_cache, x);
 }
 
 /* Gives a new call the facts about its connection. An overflow connection that renews or revokes a
@@ -80,20 +80,21 @@ void exchange_attach_connection(struct call *call, struct http_conn *c, struct o
     if (!c) {
         return;
     }
-    call->connection = (uint32_t)http_socket(c);
-    call->is_overflow = !http_try_admit(c, method_lane(call->method) == LANE_URGENT);
-    if (owners_has_list(owners)) {
-        owners_check_listed(owners, call, http_connection_memory(c, sizeof(struct client_origin)),
-                            http_socket(c));
+    call->connection_id = (uint32_t)http_socket(c);
+    call->is_over_connection_limit =
+        !http_try_promote_overflow(c, method_lane(call->method) == LANE_URGENT);
+    if (owners_has_listed_cgroups(owners)) {
+        owners_bind_to_listed_cgroup(
+            owners, call, http_conn_user_data(c, sizeof(struct client_origin)), http_socket(c));
     }
 }
 
 void exchange_start(struct exchange *x, const struct user *user)
 {
-    http_forget_body(x->request);
+    http_free_request_body(x->request);
     x->call->user = user;
-    exchange_attach_connection(x->call, http_conn_of(x->request), x->shared->owners);
-    calls_start(x->call);
+    exchange_attach_connection(x->call, http_conn_of(x->request), x->shared->lease_owners);
+    calls_start_call(x->call);
 }
 
 static void begin_stream(struct exchange *x, const char *type)
@@ -104,69 +105,70 @@ static void begin_stream(struct exchange *x, const char *type)
     }
 }
 
-void exchange_put(struct exchange *x, const char *type)
+void exchange_send_stream_part(struct exchange *x, const char *type)
 {
     begin_stream(x, type);
-    http_stream_put(x->request, x->body);
+    http_stream_put(x->request, x->reply_body);
     clear_body(x);
 }
 
 void exchange_reply(struct exchange *x)
 {
-    if (has_backlog(x) && !http_is_gone(x->request)) {
-        x->has_ended = true;
+    if (has_backlog(x) && !http_client_is_gone(x->request)) {
+        x->has_call_ended = true;
         x->call = NULL;
-        buf_put(&x->last, x->body->data, x->body->size);
+        buf_put(&x->final_bytes, x->reply_body->data, x->reply_body->size);
         clear_body(x);
         return;
     }
     if (x->is_streaming) {
-        http_stream_put(x->request, x->body);
+        http_stream_put(x->request, x->reply_body);
         http_stream_end(x->request);
     } else {
-        const char *usual = x->is_raw ? "application/octet-stream" : HTTP_TYPE_JSON;
+        const char *usual = x->sends_raw_value ? "application/octet-stream" : HTTP_TYPE_JSON;
 
-        http_reply(x->request, x->status, x->type ? x->type : usual, x->body);
+        http_reply(x->request, x->status, x->content_type ? x->content_type : usual, x->reply_body);
     }
     exchange_free(x);
 }
 
 /* Closes the connection without ending the answer, and frees the exchange. A stream of etcd is not
  * ended properly, because LavinMQ would then not ask another member. */
-void exchange_cut(void *exchange, const struct call_error *why)
+void exchange_abort(void *exchange, const struct call_error *why)
 {
     struct exchange *x = exchange;
 
     (void)why;
-    http_cut(x->request);
+    http_abort_request(x->request);
     exchange_free(x);
 }
 
-void exchange_hold(void *exchange)
+void exchange_set_long_lived(void *exchange)
 {
     struct exchange *x = exchange;
 
-    x->is_held = true;
+    x->is_long_lived = true;
     http_cancel_at_eof(x->request);
 }
 
 /* Returns true if another message may be sent to the client now. A lock candidate or watcher that
  * has closed its side counts as gone, as it does while it waits. Otherwise raftd would encode a
  * value of up to 1 MiB for each client that has left. */
-bool exchange_has_room(void *exchange)
+bool exchange_can_send_more(void *exchange)
 {
     const struct exchange *x = exchange;
 
-    if ((x->is_held || (x->call && x->call->candidate)) && http_has_ended(x->request)) {
+    if ((x->is_long_lived || (x->call && x->call->candidate)) &&
+        http_client_input_ended(x->request)) {
         return false;
     }
-    return !has_backlog(x) && http_unsent(x->request) < HTTP_UNREAD_MAX &&
+    return !has_backlog(x) && http_unsent_bytes(x->request) < HTTP_UNREAD_MAX &&
            !http_server_output_is_full(x->shared->server);
 }
 
-bool exchange_fits(void *exchange, size_t size)
+bool exchange_can_send_size(void *exchange, size_t size)
 {
-    return size <= HTTP_SMALL_MAX || exchange_has_room(exchange);
+    return size <= HTTP_SMALL_MAX || exchange_can_send_more(exchange);
 }
 
 /* ---- Large messages ---- */
@@ -192,18 +194,18 @@ static void add_to_backlog(struct exchange *x, const ProtobufCMessage *message, 
                            struct pool *parts)
 {
     struct backlog_item *item = pool_alloc(parts, sizeof *item);
-    size_t size = transcode_size(message);
+    size_t size = transcode_json_size(message);
 
     *item = (struct backlog_item){
-        .pool = pool_take(parts),
-        .size = size + (is_stream ? strlen(JSON_RESULT_BEGIN JSON_RESULT_END) : 0),
+        .pool = pool_move_out(parts),
+        .json_size = size + (is_stream ? strlen(JSON_RESULT_BEGIN JSON_RESULT_END) : 0),
         .is_stream = is_stream};
-    item->pool.spare = NULL; /* the pool may outlive the engine */
-    transcoder_begin(&item->json, copy_message(&item->pool, message));
-    item->memory = item->pool.size + min_u64(size, VALUES_COUNTED);
+    item->pool.chunk_cache = NULL; /* the pool may outlive the engine */
+    transcoder_begin(&item->json_encoder, copy_message(&item->pool, message));
+    item->memory_bytes = item->pool.allocated_bytes + min_u64(size, VALUES_COUNTED);
     STAILQ_INSERT_TAIL(&x->backlog, item, link);
-    x->backlog_memory += item->memory;
-    http_set_backlog(x->request, x->backlog_memory);
+    x->backlog_memory += item->memory_bytes;
+    http_set_backlog_bytes(x->request, x->backlog_memory);
     if (!is_stream) {
         http_reply_begin(x->request, HTTP_TYPE_JSON, size);
     }
@@ -211,16 +213,17 @@ static void add_to_backlog(struct exchange *x, const ProtobufCMessage *message, 
 
 /* Appends a small message to the body as JSON, and returns true. A large one goes to the backlog
  * instead; the body is then empty, and the result is false. */
-static bool encode(struct exchange *x, const ProtobufCMessage *message, bool is_stream)
+static bool encode_json_or_queue(struct exchange *x, const ProtobufCMessage *message,
+                                 bool is_stream)
 {
     struct transcoder json;
 
     if (!has_backlog(x)) {
         transcoder_begin(&json, message);
-        if (transcoder_write(&json, x->body, HTTP_UNREAD_MAX)) {
+        if (transcoder_write(&json, x->reply_body, HTTP_UNREAD_MAX)) {
             return true;
         }
-        TAILQ_INSERT_TAIL(&x->shared->sending, x, link);
+        TAILQ_INSERT_TAIL(&x->shared->with_backlog, x, link);
     }
     clear_body(x);
     x->is_streaming = true;
@@ -228,58 +231,58 @@ static bool encode(struct exchange *x, const ProtobufCMessage *message, bool is_
     return false;
 }
 
-static bool can_send(const struct exchange *x)
+static bool can_send_backlog(const struct exchange *x)
 {
-    return !http_is_gone(x->request) && http_unsent(x->request) < HTTP_UNREAD_MAX;
+    return !http_client_is_gone(x->request) && http_unsent_bytes(x->request) < HTTP_UNREAD_MAX;
 }
 
-static void send_more(struct exchange *x)
+static void send_more_backlog(struct exchange *x)
 {
-    TAILQ_REMOVE(&x->shared->sending, x, link);
-    while (has_backlog(x) && can_send(x)) {
+    TAILQ_REMOVE(&x->shared->with_backlog, x, link);
+    while (has_backlog(x) && can_send_backlog(x)) {
         struct backlog_item *item = STAILQ_FIRST(&x->backlog);
 
         if (item->is_stream && !item->has_begun) {
             item->has_begun = true;
-            http_stream_announce(x->request, item->size);
-            buf_put_str(x->body, JSON_RESULT_BEGIN);
+            http_stream_begin_chunk(x->request, item->json_size);
+            buf_put_str(x->reply_body, JSON_RESULT_BEGIN);
         }
-        if (transcoder_write(&item->json, x->body, HTTP_UNREAD_MAX)) {
-            buf_put_str(x->body, item->is_stream ? JSON_RESULT_END : "");
-            drop_first(x);
+        if (transcoder_write(&item->json_encoder, x->reply_body, HTTP_UNREAD_MAX)) {
+            buf_put_str(x->reply_body, item->is_stream ? JSON_RESULT_END : "");
+            drop_first_backlog_item(x);
         }
-        http_stream_put(x->request, x->body);
-        x->body->size = 0;
+        http_stream_put(x->request, x->reply_body);
+        x->reply_body->size = 0;
     }
-    http_set_backlog(x->request, x->backlog_memory);
+    http_set_backlog_bytes(x->request, x->backlog_memory);
     if (has_backlog(x)) {
-        TAILQ_INSERT_TAIL(&x->shared->sending, x, link);
-    } else if (x->has_ended) {
-        buf_put(x->body, x->last.data, x->last.size);
-        buf_done(&x->last);
+        TAILQ_INSERT_TAIL(&x->shared->with_backlog, x, link);
+    } else if (x->has_call_ended) {
+        buf_put(x->reply_body, x->final_bytes.data, x->final_bytes.size);
+        buf_done(&x->final_bytes);
         exchange_reply(x);
     }
 }
 
 /* Sends more of the backlogs, up to one turn's share. An exchange that has sent moves to the end of
  * the list, and is skipped there because its connection is full. */
-void exchanges_send(struct exchange_shared *shared)
+void exchanges_send_backlogs(struct exchange_shared *shared)
 {
-    struct turn_share share = {0};
+    struct turn_budget share = {0};
 
-    for (struct exchange *x = TAILQ_FIRST(&shared->sending), *next; x; x = next) {
+    for (struct exchange *x = TAILQ_FIRST(&shared->with_backlog), *next; x; x = next) {
         next = TAILQ_NEXT(x, link);
-        if (can_send(x) && turn_share_take(shared->calls, &share)) {
-            send_more(x);
+        if (can_send_backlog(x) && turn_budget_take_step(shared->calls, &share)) {
+            send_more_backlog(x);
         }
     }
 }
 
 bool exchanges_have_work(const struct exchange_shared *shared)
 {
-    const struct exchange *x = TAILQ_FIRST(&shared->sending);
+    const struct exchange *x = TAILQ_FIRST(&shared->with_backlog);
 
-    while (x && !can_send(x)) {
+    while (x && !can_send_backlog(x)) {
         x = TAILQ_NEXT(x, link);
     }
     return x != NULL;
@@ -287,16 +290,16 @@ bool exchanges_have_work(const struct exchange_shared *shared)
 
 /* ---- Errors ---- */
 
-void exchange_count(struct api_stats *stats, const struct call_error *error)
+void exchange_count_error(struct api_stats *stats, const struct call_error *error)
 {
     int status = v1_error_status(error->code);
 
-    stats->denied += status == 401 || status == 403;
+    stats->denied_requests += status == 401 || status == 403;
     stats->http.refused += status == 413 || status == 429;
-    stats->unavailable += status == 503;
+    stats->unavailable_errors += status == 503;
 }
 
-static int grpc_status(enum grpc_code code)
+static int http_status_of_grpc_code(enum grpc_code code)
 {
     static const int statuses[] = {
         [CODE_UNKNOWN] = 500,         [CODE_INVALID] = 400,       [CODE_NOT_FOUND] = 404,
@@ -319,13 +322,13 @@ int exchange_put_error(struct etcd_status error, struct buf *out)
     jw_str(&json, "message", error.text);
     jw_u64(&json, "code", error.code);
     jw_object_end(&json);
-    return grpc_status(error.code);
+    return http_status_of_grpc_code(error.code);
 }
 
 static int put_stream_error(struct etcd_status error, struct buf *out)
 {
     struct jw json = jw_begin(out);
-    int status = grpc_status(error.code);
+    int status = http_status_of_grpc_code(error.code);
 
     jw_object(&json, NULL);
     jw_object(&json, "error");
@@ -339,20 +342,20 @@ static int put_stream_error(struct etcd_status error, struct buf *out)
     return status;
 }
 
-static bool is_stream(const struct exchange *x)
+static bool is_streaming_method(const struct exchange *x)
 {
-    return x->method && x->method->method.flags & METHOD_STREAM;
+    return x->etcd_method && x->etcd_method->handler.flags & METHOD_STREAM;
 }
 
-static void v3_message(void *exchange, const void *message)
+static void v3_send_stream_message(void *exchange, const void *message)
 {
     struct exchange *x = exchange;
 
     begin_stream(x, HTTP_TYPE_JSON);
-    buf_put_str(x->body, JSON_RESULT_BEGIN);
-    if (encode(x, message, true)) {
-        buf_put_str(x->body, JSON_RESULT_END);
-        exchange_put(x, HTTP_TYPE_JSON);
+    buf_put_str(x->reply_body, JSON_RESULT_BEGIN);
+    if (encode_json_or_queue(x, message, true)) {
+        buf_put_str(x->reply_body, JSON_RESULT_END);
+        exchange_send_stream_part(x, HTTP_TYPE_JSON);
     }
 }
 
@@ -373,28 +376,31 @@ static bool should_break_connection(const struct exchange *x, const struct call_
            (error->code == -RD_EREMOVED || (x->status == 503 && exchange_is_patroni(x)));
 }
 
-static void v3_end(void *exchange, const void *answer, const struct call_error *error)
+static void v3_send_final_reply(void *exchange, const void *answer, const struct call_error *error)
 {
     struct exchange *x = exchange;
 
     if (error) {
-        exchange_count(x->shared->stats, error);
-        x->status = is_stream(x)
-                        ? put_stream_error(etcd_status_of(x->method, x->call, error), x->body)
-                        : exchange_put_error(etcd_status_of(x->method, x->call, error), x->body);
+        exchange_count_error(x->shared->stats, error);
+        x->status = is_streaming_method(x)
+                        ? put_stream_error(etcd_status_for_client(x->etcd_method, x->call, error),
+                                           x->reply_body)
+                        : exchange_put_error(etcd_status_for_client(x->etcd_method, x->call, error),
+                                             x->reply_body);
     } else if (answer) {
-        (void)encode(x, answer, false);
+        (void)encode_json_or_queue(x, answer, false);
     }
     if (error && should_break_connection(x, error)) {
-        http_reply_cut(x->request, x->status, HTTP_TYPE_JSON, x->body);
+        http_reply_truncated(x->request, x->status, HTTP_TYPE_JSON, x->reply_body);
         exchange_free(x);
     } else {
         exchange_reply(x);
     }
 }
 
-const struct sink exchange_v3 = {v3_message,        v3_end,       exchange_cut, exchange_hold,
-                                 exchange_has_room, exchange_fits};
+const struct call_transport exchange_v3 = {v3_send_stream_message, v3_send_final_reply,
+                                           exchange_abort,         exchange_set_long_lived,
+                                           exchange_can_send_more, exchange_can_send_size};
 
 /* ---- etcd v2 ---- */
 
@@ -403,7 +409,7 @@ enum { V2_NO_KEY = 100, V2_UNAUTHORIZED = 110, V2_INVALID = 209, V2_UNAVAILABLE 
 static void put_v2_range(struct exchange *x, const Etcd__RangeResponse *range)
 {
     const Etcd__RangeRequest *request = call_request(x->call);
-    struct jw json = jw_begin(x->body);
+    struct jw json = jw_begin(x->reply_body);
     char index[24];
 
     (void)snprintf(index, sizeof index, "%" PRId64, range->header->revision);
@@ -434,28 +440,32 @@ static void put_v2_error(struct exchange *x, struct etcd_status error)
     static const unsigned codes[] = {[CODE_DENIED] = V2_UNAUTHORIZED,
                                      [CODE_UNAVAILABLE] = V2_UNAVAILABLE,
                                      [CODE_UNAUTHENTICATED] = V2_UNAUTHORIZED};
-    struct jw json = jw_begin(x->body);
+    struct jw json = jw_begin(x->reply_body);
 
-    x->status = grpc_status(error.code);
+    x->status = http_status_of_grpc_code(error.code);
     jw_object(&json, NULL);
     jw_u64(&json, "errorCode", codes[error.code] ? codes[error.code] : V2_INVALID);
     jw_str(&json, "message", error.text);
     jw_object_end(&json);
 }
 
-static void v2_end(void *exchange, const void *answer, const struct call_error *error)
+static void v2_send_final_reply(void *exchange, const void *answer, const struct call_error *error)
 {
     struct exchange *x = exchange;
 
     if (error) {
-        exchange_count(x->shared->stats, error);
-        put_v2_error(x, etcd_status_of(x->method, x->call, error));
+        exchange_count_error(x->shared->stats, error);
+        put_v2_error(x, etcd_status_for_client(x->etcd_method, x->call, error));
     } else {
         put_v2_range(x, answer);
     }
-    buf_put_u8(x->body, '\n');
+    buf_put_u8(x->reply_body, '\n');
     exchange_reply(x);
 }
 
-const struct sink exchange_v2 = {
-    NULL, v2_end, exchange_cut, exchange_hold, exchange_has_room, exchange_fits};
+const struct call_transport exchange_v2 = {NULL,
+                                           v2_send_final_reply,
+                                           exchange_abort,
+                                           exchange_set_long_lived,
+                                           exchange_can_send_more,
+                                           exchange_can_send_size};

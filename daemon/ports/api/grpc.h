@@ -1,9 +1,9 @@
 /* grpc.h - the gRPC transport: turns the streams of HTTP/2 into calls of the engine. For this
  * directory only.
  *
- * One turn: grpc_take_requests() after calls_begin(), and grpc_turn() before http_server_turn().
- * Limits: those of ports/http/server.h for memory and time. They end one stream, never its
- * connection.
+ * One turn: grpc_take_requests() after calls_begin_turn(), and grpc_turn() before
+ * http_server_turn(). Limits: those of ports/http/server.h for memory and time. They end one
+ * stream, never its connection.
  * Ownership: calls_done() and the end of all connections come before grpc_close(). */
 #ifndef RAFTD_PORTS_API_GRPC_H
 #define RAFTD_PORTS_API_GRPC_H

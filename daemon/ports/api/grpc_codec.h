@@ -15,19 +15,20 @@ enum {
 
 struct grpc_outgoing {
     STAILQ_ENTRY(grpc_outgoing) link;
-    size_t memory;            /* bytes that it occupies, without the records */
-    size_t left;              /* bytes that have not been read */
-    struct cursor ready;      /* the next bytes, which are already encoded */
-    struct encode_walk *walk; /* NULL if `ready` has the whole message */
+    size_t memory_bytes;                         /* bytes that it occupies, without the records */
+    size_t unsent_bytes;                         /* bytes that have not been read */
+    struct cursor encoded_bytes;                 /* the next bytes, which are already encoded */
+    struct piecewise_encoder *piecewise_encoder; /* NULL if `encoded_bytes` has the whole message */
 };
 
 /* Creates an outgoing message whose packed size is `size`. A large message takes ownership of the
  * pool `parts`, which holds all of it but its outermost struct. */
-struct grpc_outgoing *grpc_outgoing_new(struct heap *heap, const ProtobufCMessage *message,
-                                        uint32_t size, struct pool *parts);
+struct grpc_outgoing *grpc_outgoing_new(struct small_block_cache *heap,
+                                        const ProtobufCMessage *message, uint32_t size,
+                                        struct pool *parts);
 /* Copies up to `room` further bytes of the encoded message to `to`, and returns their number. */
 size_t grpc_outgoing_read(struct grpc_outgoing *p, uint8_t *to, size_t room);
-void grpc_outgoing_free(struct heap *heap, struct grpc_outgoing *p);
+void grpc_outgoing_free(struct small_block_cache *heap, struct grpc_outgoing *p);
 
 /* ---- Decodes a request of etcd.proto from untrusted bytes. Threads: any ---- */
 

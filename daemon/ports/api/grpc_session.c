@@ -17,27 +17,27 @@ static const uint8_t last_ping[8] = {'s', 't', 'o', 'p', 'p', 'i', 'n', 'g'};
 
 /* Sends the shutdown notice or, at the second call, the final GOAWAY. A ping lies between the two,
  * and its answer comes after all calls that the client began before it saw the notice. */
-void session_advance_shutdown(struct session *s)
+void session_advance_shutdown(struct grpc_session *s)
 {
     if (s->shutdown_phase == SESSION_OPEN) {
-        (void)nghttp2_submit_shutdown_notice(s->h2);
+        (void)nghttp2_submit_shutdown_notice(s->nghttp2);
         s->shutdown_phase = SESSION_NOTIFIED;
         s->shutdown_at = s->grpc->calls->now + GRPC_GOODBYE_MS;
     } else {
-        (void)nghttp2_submit_goaway(s->h2, NGHTTP2_FLAG_NONE,
-                                    nghttp2_session_get_last_proc_stream_id(s->h2),
+        (void)nghttp2_submit_goaway(s->nghttp2, NGHTTP2_FLAG_NONE,
+                                    nghttp2_session_get_last_proc_stream_id(s->nghttp2),
                                     NGHTTP2_NO_ERROR, NULL, 0);
         s->shutdown_phase = SESSION_REFUSING;
         s->shutdown_at = UINT64_MAX;
     }
-    session_wake(s);
+    session_schedule_write(s);
 }
 
 /* ---- nghttp2's callbacks ---- */
 
 static int on_begin_headers(nghttp2_session *h2, const nghttp2_frame *frame, void *session)
 {
-    struct session *s = session;
+    struct grpc_session *s = session;
     int32_t id = frame->hd.stream_id;
 
     if (frame->headers.cat != NGHTTP2_HCAT_REQUEST) {
@@ -62,7 +62,7 @@ static int on_header(nghttp2_session *h2, const nghttp2_frame *frame, nghttp2_rc
     (void)flags;
     (void)session;
     if (r && frame->headers.cat == NGHTTP2_HCAT_REQUEST) {
-        rpc_header(r, name, value);
+        rpc_on_header(r, name, value);
     }
     return 0;
 }
@@ -77,20 +77,20 @@ static int on_data(nghttp2_session *h2, uint8_t flags, int32_t id, const uint8_t
     (void)flags;
     (void)session;
     if (r) {
-        rpc_data(r, data, size);
+        rpc_on_data(r, data, size);
     }
     return nghttp2_session_consume_connection(h2, size);
 }
 
 static int on_frame(nghttp2_session *h2, const nghttp2_frame *frame, void *session)
 {
-    struct session *s = session;
+    struct grpc_session *s = session;
     uint8_t type = frame->hd.type;
 
     if (type == NGHTTP2_HEADERS || type == NGHTTP2_DATA) {
         struct rpc *r = nghttp2_session_get_stream_user_data(h2, frame->hd.stream_id);
 
-        if (r && !r->has_status) {
+        if (r && !r->has_final_status) {
             r->is_half_closed = frame->hd.flags & NGHTTP2_FLAG_END_STREAM;
             rpc_set_ready(r, true);
         }
@@ -106,7 +106,7 @@ static int on_frame(nghttp2_session *h2, const nghttp2_frame *frame, void *sessi
  * still sending, so that the client stops. */
 static int on_frame_sent(nghttp2_session *h2, const nghttp2_frame *frame, void *session)
 {
-    const struct session *s = session;
+    const struct grpc_session *s = session;
     int32_t id = frame->hd.stream_id;
 
     if (frame->hd.type == NGHTTP2_GOAWAY && s->shutdown_phase == SESSION_NOTIFIED) {
@@ -134,7 +134,7 @@ static int on_stream_closed(nghttp2_session *h2, int32_t id, uint32_t code, void
 static void set_glitch_rate_limit(nghttp2_option *option, uint64_t burst, uint64_t rate)
     __attribute__((weakref("nghttp2_option_set_glitch_rate_limit")));
 
-void sessions_init(struct grpc *g)
+void sessions_init_nghttp2(struct grpc *g)
 {
     rd_assert(nghttp2_session_callbacks_new(&g->callbacks) == 0);
     nghttp2_session_callbacks_set_on_begin_headers_callback(g->callbacks, on_begin_headers);
@@ -143,15 +143,15 @@ void sessions_init(struct grpc *g)
     nghttp2_session_callbacks_set_on_frame_recv_callback(g->callbacks, on_frame);
     nghttp2_session_callbacks_set_on_frame_send_callback(g->callbacks, on_frame_sent);
     nghttp2_session_callbacks_set_on_stream_close_callback(g->callbacks, on_stream_closed);
-    rd_assert(nghttp2_option_new(&g->option) == 0);
-    nghttp2_option_set_no_auto_window_update(g->option, 1);
+    rd_assert(nghttp2_option_new(&g->nghttp2_options) == 0);
+    nghttp2_option_set_no_auto_window_update(g->nghttp2_options, 1);
     /* nghttp2's HTTP checks refuse the :authority of Go, which can be a socket's path or a list of
      * URLs. */
-    nghttp2_option_set_no_http_messaging(g->option, 1);
-    nghttp2_option_set_no_closed_streams(g->option, 1);
-    nghttp2_option_set_stream_reset_rate_limit(g->option, GRPC_RESETS, GRPC_RESETS);
+    nghttp2_option_set_no_http_messaging(g->nghttp2_options, 1);
+    nghttp2_option_set_no_closed_streams(g->nghttp2_options, 1);
+    nghttp2_option_set_stream_reset_rate_limit(g->nghttp2_options, GRPC_RESETS, GRPC_RESETS);
     if (set_glitch_rate_limit) {
-        set_glitch_rate_limit(g->option, GRPC_GLITCHES, GRPC_GLITCHES);
+        set_glitch_rate_limit(g->nghttp2_options, GRPC_GLITCHES, GRPC_GLITCHES);
     }
 }
 
@@ -179,65 +179,66 @@ static void *h2_realloc(void *block, size_t size, void *heap)
 
 /* ---- Input and output ---- */
 
-static void enqueue_session(struct session *s, struct sessions *queue)
+static void enqueue_session(struct grpc_session *s, struct sessions *queue)
 {
-    s->queue = queue;
-    TAILQ_INSERT_TAIL(queue, s, ready);
+    s->current_queue = queue;
+    TAILQ_INSERT_TAIL(queue, s, queue_link);
 }
 
 /* Queues a session that has input for reading, unless too many of its frames are unsent. Little
  * input goes to the urgent lane, so that a quiet client's keepalive does not wait behind the floods
  * of others. */
-static void enqueue_for_reading(struct session *s)
+static void enqueue_for_reading(struct grpc_session *s)
 {
     bool is_ready =
-        s->in.size > 0 && nghttp2_session_get_outbound_queue_size(s->h2) < QUEUED_FRAMES_MAX;
-    enum lane lane = s->in.size <= URGENT_BYTES_MAX ? LANE_URGENT : LANE_NORMAL;
+        s->in.size > 0 && nghttp2_session_get_outbound_queue_size(s->nghttp2) < QUEUED_FRAMES_MAX;
+    enum call_priority_lane lane = s->in.size <= URGENT_BYTES_MAX ? LANE_URGENT : LANE_NORMAL;
 
-    if (is_ready && !s->queue) {
-        enqueue_session(s, &s->grpc->unread[lane]);
+    if (is_ready && !s->current_queue) {
+        enqueue_session(s, &s->grpc->input_queues[lane]);
     }
 }
 
-static void dequeue_session(struct session *s)
+static void dequeue_session(struct grpc_session *s)
 {
-    if (s->queue) {
-        TAILQ_REMOVE(s->queue, s, ready);
-        s->queue = NULL;
+    if (s->current_queue) {
+        TAILQ_REMOVE(s->current_queue, s, queue_link);
+        s->current_queue = NULL;
     }
 }
 
 static void on_read(void *session, const uint8_t *data, size_t size)
 {
-    struct session *s = session;
+    struct grpc_session *s = session;
 
     fifo_put(&s->grpc->heap, &s->in, data, size);
     enqueue_for_reading(s);
 }
 
-void session_read(struct session *s)
+void session_read(struct grpc_session *s)
 {
     size_t size = min_u64(s->in.size, SLICE);
 
     dequeue_session(s);
-    s->is_broken = s->is_broken || nghttp2_session_mem_recv(s->h2, s->in.data, size) < 0;
+    s->is_broken = s->is_broken || nghttp2_session_mem_recv(s->nghttp2, s->in.data, size) < 0;
     fifo_drop(&s->grpc->heap, &s->in, size);
     enqueue_for_reading(s);
-    session_wake(s);
+    session_schedule_write(s);
 }
 
 /* Gets the next bytes to send from nghttp2, and returns their size. Returns 0 if there are none,
  * and a negative value if the session has failed. */
-static ssize_t next_frame(struct session *s, const uint8_t **frame)
+static ssize_t next_frame(struct grpc_session *s, const uint8_t **frame)
 {
-    ssize_t size = nghttp2_session_mem_send(s->h2, frame);
+    ssize_t size = nghttp2_session_mem_send(s->nghttp2, frame);
 
-    return size == 0 && session_next_round(s) ? nghttp2_session_mem_send(s->h2, frame) : size;
+    return size == 0 && session_next_send_round(s) ? nghttp2_session_mem_send(s->nghttp2, frame)
+                                                   : size;
 }
 
 static bool on_write(void *session, struct buf *out, size_t room)
 {
-    struct session *s = session;
+    struct grpc_session *s = session;
     const uint8_t *frame;
     ssize_t size = s->is_broken ? -1 : 1;
 
@@ -245,9 +246,9 @@ static bool on_write(void *session, struct buf *out, size_t room)
         buf_put(out, frame, (size_t)size);
     }
     enqueue_for_reading(s);
-    http2_pause(s->conn, s->in.size > 0);
-    return size > 0 ||
-           (size == 0 && (nghttp2_session_want_read(s->h2) || nghttp2_session_want_write(s->h2)));
+    http2_set_read_paused(s->conn, s->in.size > 0);
+    return size > 0 || (size == 0 && (nghttp2_session_want_read(s->nghttp2) ||
+                                      nghttp2_session_want_write(s->nghttp2)));
 }
 
 /* ---- Opening and closing ---- */
@@ -255,73 +256,75 @@ static bool on_write(void *session, struct buf *out, size_t room)
 static void *on_open(void *grpc, struct http_conn *conn)
 {
     struct grpc *g = grpc;
-    struct session *s = mem_alloc(sizeof *s);
+    struct grpc_session *s = mem_alloc(sizeof *s);
     nghttp2_mem memory = {&g->heap, h2_malloc, h2_free, h2_calloc, h2_realloc};
     const nghttp2_settings_entry settings[] = {
         {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, GRPC_STREAMS_MIN},
         {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, GRPC_WINDOW},
         {NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1}};
 
-    *s = (struct session){.grpc = g,
-                          .conn = conn,
-                          .is_broken = g->is_removed,
-                          .shutdown_at = UINT64_MAX,
-                          .streams_max = GRPC_STREAMS_MIN};
+    *s = (struct grpc_session){.grpc = g,
+                               .conn = conn,
+                               .is_broken = g->is_node_removed,
+                               .shutdown_at = UINT64_MAX,
+                               .streams_max = GRPC_STREAMS_MIN};
     TAILQ_INIT(&s->streams);
-    TAILQ_INIT(&s->postponed);
+    TAILQ_INIT(&s->next_round_rpcs);
     LIST_INSERT_HEAD(&g->sessions, s, link);
-    rd_assert(nghttp2_session_server_new3(&s->h2, g->callbacks, s, g->option, &memory) == 0);
-    rd_assert(nghttp2_submit_settings(s->h2, NGHTTP2_FLAG_NONE, settings,
+    rd_assert(nghttp2_session_server_new3(&s->nghttp2, g->callbacks, s, g->nghttp2_options,
+                                          &memory) == 0);
+    rd_assert(nghttp2_submit_settings(s->nghttp2, NGHTTP2_FLAG_NONE, settings,
                                       sizeof settings / sizeof *settings) == 0);
-    rd_assert(nghttp2_session_set_local_window_size(s->h2, NGHTTP2_FLAG_NONE, 0, GRPC_WINDOW) == 0);
-    session_set_timed(s, true);
+    rd_assert(
+        nghttp2_session_set_local_window_size(s->nghttp2, NGHTTP2_FLAG_NONE, 0, GRPC_WINDOW) == 0);
+    session_set_timeout_check(s, true);
     return s;
 }
 
 static bool is_idle(const void *session)
 {
-    const struct session *s = session;
+    const struct grpc_session *s = session;
 
-    return s->rpcs == 0;
+    return s->rpc_count == 0;
 }
 
-void session_release(struct session *s)
+void session_free_if_idle(struct grpc_session *s)
 {
-    session_set_timed(s, !is_idle(s));
+    session_set_timeout_check(s, !is_idle(s));
     if (is_idle(s)) {
         LIST_REMOVE(s, link);
         mem_free(s);
     }
 }
 
-void session_close_next(struct session *s)
+void session_close_next_stream(struct grpc_session *s)
 {
     if (!TAILQ_EMPTY(&s->streams)) {
         rpc_on_stream_closed(TAILQ_FIRST(&s->streams));
         return;
     }
     dequeue_session(s);
-    nghttp2_session_del(s->h2);
-    s->h2 = NULL;
-    session_release(s);
+    nghttp2_session_del(s->nghttp2);
+    s->nghttp2 = NULL;
+    session_free_if_idle(s);
 }
 
 /* Handles the end of the session's connection. It closes at once as many streams as a connection
  * may have while memory is short, and leaves the others to later turns. So the memory limit also
- * bounds `closing`. */
+ * bounds `closing_sessions`. */
 static void on_closed(void *session)
 {
-    struct session *s = session;
+    struct grpc_session *s = session;
 
     s->conn = NULL;
     fifo_drop(&s->grpc->heap, &s->in, s->in.size);
     dequeue_session(s);
-    enqueue_session(s, &s->grpc->closing);
+    enqueue_session(s, &s->grpc->closing_sessions);
     for (int i = 0; i < CLOSED_AT_ONCE && !TAILQ_EMPTY(&s->streams); i++) {
         rpc_on_stream_closed(TAILQ_FIRST(&s->streams));
     }
     if (TAILQ_EMPTY(&s->streams)) {
-        session_close_next(s);
+        session_close_next_stream(s);
     }
 }
 

@@ -11,7 +11,7 @@
 #define CONDITIONS "only PUT and DELETE of /v1/keys/KEY take conditions: If-Match and If-None-Match"
 #define SEPARATORS ", \t"
 
-static bool is_named(const struct http_field *h, const char *name)
+static bool header_has_name(const struct http_field *h, const char *name)
 {
     return (h->name[0] | ' ') == (name[0] | ' ') && strcasecmp(h->name, name) == 0;
 }
@@ -20,7 +20,7 @@ static bool is_named(const struct http_field *h, const char *name)
 
 /* Returns the revision in an ETag, or 0 if no key can have this tag. The ETag of a key is its
  * mod_revision in quotes, which a shell may have removed. */
-static uint64_t revision_of(const char *tag, size_t size)
+static uint64_t parse_etag_revision(const char *tag, size_t size)
 {
     const size_t quote = size > 1 && tag[0] == '"' && tag[size - 1] == '"';
     char digits[24];
@@ -38,13 +38,13 @@ static uint64_t revision_of(const char *tag, size_t size)
  * (RFC 9110, 13.1). Some clients put the * into quotes. */
 static const char *parse_etags(const char *list, bool takes_weak, struct admin_etags *tags)
 {
-    tags->is_given = true;
+    tags->is_header_present = true;
     while (*(list += strspn(list, SEPARATORS))) {
         list += takes_weak && strncmp(list, "W/", 2) == 0 ? 2 : 0;
         const char *quote = list + strcspn(list, "\"" SEPARATORS);
         const char *end = *quote == '"' ? strchr(quote + 1, '"') : NULL;
         const size_t size = end ? (size_t)(end + 1 - list) : strcspn(list, SEPARATORS);
-        const uint64_t revision = revision_of(list, size);
+        const uint64_t revision = parse_etag_revision(list, size);
 
         if (revision && tags->count == ADMIN_ETAGS_MAX) {
             return "list at most 8 revisions";
@@ -58,17 +58,18 @@ static const char *parse_etags(const char *list, bool takes_weak, struct admin_e
     return NULL;
 }
 
-static struct admin_conditions *conditions_of(struct admin_request *r)
+static struct admin_http_preconditions *get_or_create_conditions(struct admin_request *r)
 {
-    r->conditions = r->conditions ? r->conditions : mem_zalloc(sizeof *r->conditions);
-    return r->conditions;
+    r->http_preconditions =
+        r->http_preconditions ? r->http_preconditions : mem_zalloc(sizeof *r->http_preconditions);
+    return r->http_preconditions;
 }
 
 /* ---- The body and the method ---- */
 
 /* Returns true if a Content-Encoding header names a known coding, such as gzip. Other words are
  * ignored, because some clients name a character set there, which leaves the body as it is. */
-static bool has_coding(const char *list)
+static bool has_known_content_encoding(const char *list)
 {
     static const char *const codings[] = {
         "aes128gcm", "aws-chunked", "base64", "br",  "bzip2",        "compress", "dcb", "dcz",
@@ -88,7 +89,7 @@ static bool has_coding(const char *list)
     return false;
 }
 
-static bool is_whole(const char *range, size_t size)
+static bool range_covers_whole_body(const char *range, size_t size)
 {
     char whole[64];
 
@@ -98,8 +99,8 @@ static bool is_whole(const char *range, size_t size)
 
 static bool overrides_method(const struct http_field *h, enum http_method method)
 {
-    return (is_named(h, "X-HTTP-Method-Override") || is_named(h, "X-HTTP-Method") ||
-            is_named(h, "X-Method-Override")) &&
+    return (header_has_name(h, "X-HTTP-Method-Override") || header_has_name(h, "X-HTTP-Method") ||
+            header_has_name(h, "X-Method-Override")) &&
            strcasecmp(h->value, http_verbs[method]) != 0;
 }
 
@@ -112,29 +113,34 @@ static const char *check_header(struct http_request *r, const struct http_field 
 {
     const size_t size = http_body(r)->size;
 
-    if (is_named(h, "If-Match")) {
-        return conditional ? parse_etags(h->value, false, &conditions_of(conditional)->match)
-                           : CONDITIONS;
+    if (header_has_name(h, "If-Match")) {
+        return conditional
+                   ? parse_etags(h->value, false, &get_or_create_conditions(conditional)->if_match)
+                   : CONDITIONS;
     }
     if (!h->value[0]) {
         return NULL;
     }
-    if (is_named(h, "If-None-Match") && conditional) {
-        return parse_etags(h->value, true, &conditions_of(conditional)->none_match);
+    if (header_has_name(h, "If-None-Match") && conditional) {
+        return parse_etags(h->value, true, &get_or_create_conditions(conditional)->if_none_match);
     }
-    if (is_named(h, "If") || (is_named(h, "If-None-Match") && strchr(h->value, '*'))) {
+    if (header_has_name(h, "If") ||
+        (header_has_name(h, "If-None-Match") && strchr(h->value, '*'))) {
         return CONDITIONS;
     }
-    if (is_named(h, "Content-Encoding") && size > 0 && has_coding(h->value)) {
+    if (header_has_name(h, "Content-Encoding") && size > 0 &&
+        has_known_content_encoding(h->value)) {
         return "send the body without compression";
     }
-    if (is_named(h, "Content-Range") && http_method(r) == HTTP_PUT && !is_whole(h->value, size)) {
+    if (header_has_name(h, "Content-Range") && http_method(r) == HTTP_PUT &&
+        !range_covers_whole_body(h->value, size)) {
         return "send the whole value";
     }
     return overrides_method(h, http_method(r)) ? "use that method itself" : NULL;
 }
 
-int headers_read(struct http_request *r, struct admin_request *conditional, struct buf *why)
+int headers_check_write_request(struct http_request *r, struct admin_request *conditional,
+                                struct buf *why)
 {
     const enum http_method method = http_method(r);
     struct http_field h = {0};

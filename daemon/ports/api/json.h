@@ -20,7 +20,7 @@ enum {
     TRANSCODE_LEVELS = TRANSCODE_DEPTH_MAX + 2, /* the innermost answer has a header and keys */
 };
 
-struct messages {
+struct parsed_messages {
     struct pool pool; /* owns the messages and `items` */
     void **items;
     uint32_t count;
@@ -30,23 +30,23 @@ struct messages {
  * is one empty message. Returns 0, -RD_ETOO_LARGE, or -RD_EINVALID with a sentence appended to
  * `why`. The caller frees `out->pool` in each case. */
 int transcode_from_json(struct cursor text, const ProtobufCMessageDescriptor *type,
-                        uint32_t count_max, struct messages *out, struct buf *why);
+                        uint32_t count_max, struct parsed_messages *out, struct buf *why);
 /* Returns the size of the message as JSON, in bytes. */
-size_t transcode_size(const ProtobufCMessage *message);
+size_t transcode_json_size(const ProtobufCMessage *message);
 /* Returns how many bytes one value of the field occupies in the C struct. */
-size_t transcode_value_size(const ProtobufCFieldDescriptor *f);
+size_t transcode_c_value_size(const ProtobufCFieldDescriptor *f);
 
 struct transcoder { /* writes a message in pieces */
-    struct transcoder_place {
+    struct transcoder_position {
         const ProtobufCMessage *message;
-        unsigned field;
-        size_t item;
+        unsigned field_index;
+        size_t item_index;
     } stack[TRANSCODE_LEVELS];
     uint32_t depth;
-    char punctuation;    /* punctuation before the next value; may be 0 */
-    struct cursor bytes; /* the rest of a long value */
-    bool only_counts;    /* base64 is not written, but only counted in `left_out` */
-    size_t left_out;
+    char next_punctuation;         /* punctuation before the next value; may be 0 */
+    struct cursor unwritten_value; /* the rest of a long value */
+    bool only_measures_size;       /* base64 is not written, but only counted in `measured_size` */
+    size_t measured_size;
 };
 
 /* Prepares `t` for writing `message` as JSON. The message must outlive the writing. */

@@ -7,29 +7,29 @@
 
 enum { FIRST_TOKENS = 24, HIGH_SURROGATE = 0xd800, LOW_SURROGATE = 0xdc00, SURROGATES = 0x400 };
 
-static bool fail(struct json_scan *s, const char *problem)
+static bool set_scan_error(struct json_scan *s, const char *problem)
 {
     s->problem = problem;
     return false;
 }
 
-static void skip(struct json_scan *s, size_t size)
+static void skip_bytes(struct json_scan *s, size_t size)
 {
-    s->text.data += size;
-    s->text.left -= size;
+    s->input.data += size;
+    s->input.left -= size;
 }
 
 static uint8_t peek(const struct json_scan *s)
 {
-    return s->text.left ? *s->text.data : 0;
+    return s->input.left ? *s->input.data : 0;
 }
 
-static bool take(struct json_scan *s, char c)
+static bool accept_char(struct json_scan *s, char c)
 {
     bool is_there = peek(s) == (uint8_t)c;
 
     if (is_there) {
-        skip(s, 1);
+        skip_bytes(s, 1);
     }
     return is_there;
 }
@@ -37,17 +37,17 @@ static bool take(struct json_scan *s, char c)
 bool scan_has_more(struct json_scan *s)
 {
     while (peek(s) == ' ' || peek(s) == '\n' || peek(s) == '\r' || peek(s) == '\t') {
-        skip(s, 1);
+        skip_bytes(s, 1);
     }
-    return s->text.left > 0;
+    return s->input.left > 0;
 }
 
-static bool take_punctuation(struct json_scan *s, char c)
+static bool skip_space_and_accept(struct json_scan *s, char c)
 {
-    return scan_has_more(s) && take(s, c);
+    return scan_has_more(s) && accept_char(s, c);
 }
 
-static bool add(struct json_scan *s, enum token_type type, const void *text, size_t size)
+static bool add_token(struct json_scan *s, enum token_type type, const void *text, size_t size)
 {
     if (s->count == s->capacity) {
         const struct token *old = s->tokens;
@@ -66,7 +66,7 @@ static bool add(struct json_scan *s, enum token_type type, const void *text, siz
 
 /* Reads the four hexadecimal digits of a \uXXXX escape, and returns their value, or 0 if they are
  * invalid. */
-static uint32_t read_unit(struct cursor *in)
+static uint32_t read_utf16_unit(struct cursor *in)
 {
     static const char digits[] = "0123456789abcdef";
     uint32_t unit = 0;
@@ -94,11 +94,12 @@ static uint32_t read_escape(struct cursor *in)
 
         return hit ? (uint8_t)meanings[hit - letters] : 0;
     }
-    uint32_t unit = read_unit(in);
+    uint32_t unit = read_utf16_unit(in);
     if (unit - HIGH_SURROGATE >= 2 * SURROGATES) {
         return unit;
     }
-    uint32_t low = cursor_u16(in) == ('\\' | 'u' << 8) ? read_unit(in) - LOW_SURROGATE : SURROGATES;
+    uint32_t low =
+        cursor_u16(in) == ('\\' | 'u' << 8) ? read_utf16_unit(in) - LOW_SURROGATE : SURROGATES;
     return unit < LOW_SURROGATE && low < SURROGATES
                ? 0x10000 + (unit - HIGH_SURROGATE) * SURROGATES + low
                : 0;
@@ -118,7 +119,7 @@ static size_t put_utf8(uint32_t c, uint8_t *to)
 
 /* Adds a string token with the escapes in `in` decoded, and returns false if one is invalid. The
  * result fits into the size of `in`, because no escape is shorter than its character. */
-static bool add_unescaped(struct json_scan *s, struct cursor in)
+static bool add_unescaped_string(struct json_scan *s, struct cursor in)
 {
     uint8_t *text = pool_alloc(s->pool, in.left);
     size_t size = 0;
@@ -128,69 +129,71 @@ static bool add_unescaped(struct json_scan *s, struct cursor in)
         uint32_t c = byte == '\\' ? read_escape(&in) : byte;
 
         if (c == 0) {
-            return fail(s, "a string has an escape that is not valid");
+            return set_scan_error(s, "a string has an escape that is not valid");
         }
         text[size] = byte;
         size += byte == '\\' ? put_utf8(c, text + size) : 1;
     }
-    return add(s, TOKEN_STRING, text, size);
+    return add_token(s, TOKEN_STRING, text, size);
 }
 
 /* Scans a string whose opening quote was already read, and adds its token. Returns false if it is
  * invalid. */
 static bool scan_string(struct json_scan *s)
 {
-    const uint8_t *begin = s->text.data;
+    const uint8_t *begin = s->input.data;
     bool has_escapes = false;
 
     for (;;) {
-        skip(s, utf8_count_plain(s->text.data, s->text.left));
-        size_t size = (size_t)(s->text.data - begin);
-        if (take(s, '"')) {
-            return has_escapes ? add_unescaped(s, cursor_over(begin, size))
-                               : add(s, TOKEN_STRING, begin, size);
+        skip_bytes(s, utf8_count_plain_ascii(s->input.data, s->input.left));
+        size_t size = (size_t)(s->input.data - begin);
+        if (accept_char(s, '"')) {
+            return has_escapes ? add_unescaped_string(s, cursor_over(begin, size))
+                               : add_token(s, TOKEN_STRING, begin, size);
         }
-        if (s->text.left < 2) {
-            return fail(s, "a string has no end");
+        if (s->input.left < 2) {
+            return set_scan_error(s, "a string has no end");
         }
         has_escapes |= peek(s) == '\\';
-        size = peek(s) == '\\' ? 2 : peek(s) < ' ' ? 0 : utf8_sequence(s->text.data, s->text.left);
+        size = peek(s) == '\\' ? 2
+               : peek(s) < ' ' ? 0
+                               : utf8_sequence_length(s->input.data, s->input.left);
         if (size == 0) {
-            return fail(s, "a string has a control character, or is not UTF-8");
+            return set_scan_error(s, "a string has a control character, or is not UTF-8");
         }
-        skip(s, size);
+        skip_bytes(s, size);
     }
 }
 
 /* ---- Numbers and words ---- */
 
-static bool take_digits(struct json_scan *s)
+static bool skip_digits(struct json_scan *s)
 {
-    size_t before = s->text.left;
+    size_t before = s->input.left;
 
     while (peek(s) >= '0' && peek(s) <= '9') {
-        skip(s, 1);
+        skip_bytes(s, 1);
     }
-    return s->text.left < before;
+    return s->input.left < before;
 }
 
 static bool scan_number(struct json_scan *s)
 {
-    const uint8_t *begin = s->text.data;
+    const uint8_t *begin = s->input.data;
 
-    (void)take(s, '-');
-    bool is_valid = take(s, '0') || take_digits(s);
-    const uint8_t *whole_end = s->text.data;
-    if (is_valid && take(s, '.')) {
-        is_valid = take_digits(s);
+    (void)accept_char(s, '-');
+    bool is_valid = accept_char(s, '0') || skip_digits(s);
+    const uint8_t *whole_end = s->input.data;
+    if (is_valid && accept_char(s, '.')) {
+        is_valid = skip_digits(s);
     }
-    if (is_valid && (take(s, 'e') || take(s, 'E'))) {
-        (void)(take(s, '+') || take(s, '-'));
-        is_valid = take_digits(s);
+    if (is_valid && (accept_char(s, 'e') || accept_char(s, 'E'))) {
+        (void)(accept_char(s, '+') || accept_char(s, '-'));
+        is_valid = skip_digits(s);
     }
-    return is_valid ? add(s, s->text.data == whole_end ? TOKEN_INTEGER : TOKEN_REAL, begin,
-                          (size_t)(s->text.data - begin))
-                    : fail(s, "a value is missing, or not valid");
+    return is_valid ? add_token(s, s->input.data == whole_end ? TOKEN_INTEGER : TOKEN_REAL, begin,
+                                (size_t)(s->input.data - begin))
+                    : set_scan_error(s, "a value is missing, or not valid");
 }
 
 static bool scan_scalar(struct json_scan *s)
@@ -198,71 +201,75 @@ static bool scan_scalar(struct json_scan *s)
     static const char *const words[] = {
         [TOKEN_TRUE] = "true", [TOKEN_FALSE] = "false", [TOKEN_NULL] = "null"};
 
-    if (take(s, '"')) {
+    if (accept_char(s, '"')) {
         return scan_string(s);
     }
     for (enum token_type type = TOKEN_TRUE; type <= TOKEN_NULL; type++) {
         size_t size = strlen(words[type]);
 
-        if (s->text.left >= size && memcmp(s->text.data, words[type], size) == 0) {
-            skip(s, size);
-            return add(s, type, NULL, 0);
+        if (s->input.left >= size && memcmp(s->input.data, words[type], size) == 0) {
+            skip_bytes(s, size);
+            return add_token(s, type, NULL, 0);
         }
     }
     return scan_number(s);
 }
 
-/* ---- Objects and arrays. While one is open, its `span` is the index of the enclosing one ---- */
+/* ---- Objects and arrays. While one is open, its `subtree_token_count` is the index of the
+ * enclosing one ---- */
 
-struct nest {
-    uint32_t open; /* index of the innermost open object or array */
+struct json_nesting {
+    uint32_t open_token_index; /* index of the innermost open object or array */
     uint32_t depth;
 };
 
-static bool count_value(struct json_scan *s)
+static bool use_value_budget(struct json_scan *s)
 {
-    if (s->values_left == 0) {
-        return fail(s, NULL);
+    if (s->value_budget == 0) {
+        return set_scan_error(s, NULL);
     }
-    s->values_left--;
+    s->value_budget--;
     return true;
 }
 
-static bool begin_value(struct json_scan *s, struct nest *n)
+static bool begin_value(struct json_scan *s, struct json_nesting *n)
 {
-    bool is_object = take_punctuation(s, '{');
+    bool is_object = skip_space_and_accept(s, '{');
 
-    if (!is_object && !take(s, '[')) {
+    if (!is_object && !accept_char(s, '[')) {
         return scan_scalar(s);
     }
     if (n->depth++ == SCAN_DEPTH_MAX) {
-        return fail(s, "it has too many levels");
+        return set_scan_error(s, "it has too many levels");
     }
-    (void)add(s, is_object ? TOKEN_OBJECT : TOKEN_ARRAY, NULL, 0);
-    s->tokens[s->count - 1].span = n->open;
-    n->open = s->count - 1;
-    return count_value(s);
+    (void)add_token(s, is_object ? TOKEN_OBJECT : TOKEN_ARRAY, NULL, 0);
+    s->tokens[s->count - 1].subtree_token_count = n->open_token_index;
+    n->open_token_index = s->count - 1;
+    return use_value_budget(s);
 }
 
 /* Ends the innermost object or array, or begins its next value. Returns false on an error. */
-static bool continue_container(struct json_scan *s, struct nest *n)
+static bool continue_container(struct json_scan *s, struct json_nesting *n)
 {
-    struct token *open = &s->tokens[n->open];
+    struct token *open = &s->tokens[n->open_token_index];
     bool is_object = open->type == TOKEN_OBJECT;
 
-    if (take_punctuation(s, is_object ? '}' : ']')) {
-        uint32_t outer = open->span;
+    if (skip_space_and_accept(s, is_object ? '}' : ']')) {
+        uint32_t outer = open->subtree_token_count;
 
-        open->span = s->count - n->open;
-        *n = (struct nest){outer, n->depth - 1};
+        open->subtree_token_count = s->count - n->open_token_index;
+        *n = (struct json_nesting){outer, n->depth - 1};
         return true;
     }
     if (open->size++ > 0 &&
-        !(take(s, ',') ? count_value(s) : fail(s, "a comma or a closing bracket is missing"))) {
+        !(accept_char(s, ',') ? use_value_budget(s)
+                              : set_scan_error(s, "a comma or a closing bracket is missing"))) {
         return false;
     }
-    if (is_object && !((take_punctuation(s, '"') ? scan_string(s) : fail(s, "a name is missing")) &&
-                       (take_punctuation(s, ':') || fail(s, "a colon is missing")))) {
+    if (is_object &&
+        !((skip_space_and_accept(s, '"') ? scan_string(s)
+                                         : set_scan_error(s, "a name is missing")) &&
+          (skip_space_and_accept(s, ':') || set_scan_error(s, "a colon is missing")))) {
         return false;
     }
     return begin_value(s, n);
@@ -270,7 +277,7 @@ static bool continue_container(struct json_scan *s, struct nest *n)
 
 int scan_value(struct json_scan *s)
 {
-    struct nest n = {0};
+    struct json_nesting n = {0};
 
     s->count = 0;
     bool is_valid = begin_value(s, &n);

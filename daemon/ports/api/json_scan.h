@@ -21,16 +21,16 @@ enum token_type {
 
 struct token {
     enum token_type type;
-    uint32_t span;    /* the number of tokens of this value, including nested ones */
-    size_t size;      /* bytes of `text`; the members or items of an object or array */
-    const char *text; /* of a string or number, without a NUL */
+    uint32_t subtree_token_count; /* the number of tokens of this value, including nested ones */
+    size_t size;                  /* bytes of `text`; the members or items of an object or array */
+    const char *text;             /* of a string or number, without a NUL */
 };
 
 struct json_scan {
-    struct cursor text;   /* the remaining input; the tokens point into it */
-    struct pool *pool;    /* memory for the tokens */
-    uint32_t values_left; /* a limit; each comma and each opening bracket uses one */
-    const char *problem;  /* what is wrong at `text` */
+    struct cursor input;   /* the remaining input; the tokens point into it */
+    struct pool *pool;     /* memory for the tokens */
+    uint32_t value_budget; /* a limit; each comma and each opening bracket uses one */
+    const char *problem;   /* what is wrong at `text` */
     struct token *tokens;
     uint32_t count, capacity;
 };

@@ -16,7 +16,7 @@ enum {
 
 typedef ProtobufCFieldDescriptor field;
 
-size_t transcode_value_size(const field *f)
+size_t transcode_c_value_size(const field *f)
 {
     static const uint8_t sizes[] = {[PROTOBUF_C_TYPE_INT64] = sizeof(int64_t),
                                     [PROTOBUF_C_TYPE_UINT64] = sizeof(uint64_t),
@@ -31,7 +31,7 @@ size_t transcode_value_size(const field *f)
 
 /* ---- One value. `out` has room for STEP_MAX bytes ---- */
 
-static void put(struct buf *out, char c)
+static void put_char(struct buf *out, char c)
 {
     out->data[out->size++] = (uint8_t)c;
 }
@@ -47,30 +47,30 @@ static void put_text(struct buf *out, const char *text)
 
 static void put_quoted(struct buf *out, const char *text)
 {
-    put(out, '"');
+    put_char(out, '"');
     put_text(out, text);
-    put(out, '"');
+    put_char(out, '"');
 }
 
 static void write_number(const field *f, const void *from, struct buf *out)
 {
     uint64_t number = *(const uint64_t *)from;
 
-    put(out, '"');
+    put_char(out, '"');
     if (f->type == PROTOBUF_C_TYPE_INT64 && (int64_t)number < 0) {
-        put(out, '-');
+        put_char(out, '-');
         number = 0 - number;
     }
     out->size += number_format(number, (char *)out->data + out->size);
-    put(out, '"');
+    put_char(out, '"');
 }
 
-static void write_piece(struct transcoder *t, struct buf *out)
+static void write_base64_piece(struct transcoder *t, struct buf *out)
 {
-    size_t size = min_u64(t->bytes.left, PIECE_BYTES);
+    size_t size = min_u64(t->unwritten_value.left, PIECE_BYTES);
 
-    base64_encode(cursor_bytes(&t->bytes, size), size, out);
-    if (t->bytes.left == 0) {
+    base64_encode(cursor_bytes(&t->unwritten_value, size), size, out);
+    if (t->unwritten_value.left == 0) {
         buf_put_u8(out, '"');
     }
 }
@@ -93,16 +93,16 @@ static void write_value(struct transcoder *t, const field *f, const void *from, 
         jw_str(&json, NULL, *(char *const *)from);
         break;
     case PROTOBUF_C_TYPE_BYTES:
-        put(out, '"');
-        t->left_out += t->only_counts ? base64_encoded_size(bytes->len) : 0;
-        t->bytes = cursor_over(bytes->data, t->only_counts ? 0 : bytes->len);
-        write_piece(t, out);
+        put_char(out, '"');
+        t->measured_size += t->only_measures_size ? base64_encoded_size(bytes->len) : 0;
+        t->unwritten_value = cursor_over(bytes->data, t->only_measures_size ? 0 : bytes->len);
+        write_base64_piece(t, out);
         break;
     case PROTOBUF_C_TYPE_MESSAGE:
         rd_assert(t->depth < TRANSCODE_LEVELS);
-        t->stack[t->depth++] = (struct transcoder_place){.message = *(void *const *)from};
-        t->punctuation = 0;
-        put(out, '{');
+        t->stack[t->depth++] = (struct transcoder_position){.message = *(void *const *)from};
+        t->next_punctuation = 0;
+        put_char(out, '{');
         break;
     default:
         rd_assert(f->type == PROTOBUF_C_TYPE_INT64 || f->type == PROTOBUF_C_TYPE_UINT64);
@@ -113,7 +113,7 @@ static void write_value(struct transcoder *t, const field *f, const void *from, 
 /* ---- Messages ---- */
 
 /* Returns how many values of the field are written as JSON, which is 0 for a default value. */
-static size_t count_of(const field *f, const char *message)
+static size_t count_field_values(const field *f, const char *message)
 {
     const void *quantifier = message + f->quantifier_offset, *value = message + f->offset;
     uint64_t word;
@@ -130,7 +130,7 @@ static size_t count_of(const field *f, const char *message)
     if (f->type == PROTOBUF_C_TYPE_BYTES) {
         return ((const ProtobufCBinaryData *)value)->len > 0;
     }
-    if (transcode_value_size(f) == sizeof(int)) {
+    if (transcode_c_value_size(f) == sizeof(int)) {
         return *(const int *)value != 0;
     }
     memcpy(&word, value, sizeof word);
@@ -139,93 +139,93 @@ static size_t count_of(const field *f, const char *message)
 
 /* Moves to the field that has the next value and returns it, or NULL at the end of the message. It
  * closes a finished array in `out`. */
-static const field *find_next(struct transcoder_place *at, struct buf *out)
+static const field *find_next_field(struct transcoder_position *at, struct buf *out)
 {
     const ProtobufCMessageDescriptor *type = at->message->descriptor;
 
-    for (; at->field < type->n_fields; at->field++, at->item = 0) {
-        const field *f = &type->fields[at->field];
+    for (; at->field_index < type->n_fields; at->field_index++, at->item_index = 0) {
+        const field *f = &type->fields[at->field_index];
 
-        if (at->item < count_of(f, (const char *)at->message)) {
+        if (at->item_index < count_field_values(f, (const char *)at->message)) {
             return f;
         }
-        if (at->item > 0) {
-            put(out, ']');
+        if (at->item_index > 0) {
+            put_char(out, ']');
         }
     }
     return NULL;
 }
 
-static void write_next(struct transcoder *t, struct buf *out)
+static void write_next_value(struct transcoder *t, struct buf *out)
 {
-    struct transcoder_place *at = &t->stack[t->depth - 1];
+    struct transcoder_position *at = &t->stack[t->depth - 1];
 
     buf_reserve(out, STEP_MAX);
-    if (t->punctuation == '{') {
-        put(out, '{');
-        t->punctuation = 0;
+    if (t->next_punctuation == '{') {
+        put_char(out, '{');
+        t->next_punctuation = 0;
     }
-    const field *f = find_next(at, out);
+    const field *f = find_next_field(at, out);
     if (!f) {
-        put(out, '}');
+        put_char(out, '}');
         t->depth--;
-        t->punctuation = ',';
+        t->next_punctuation = ',';
         return;
     }
     const void *value = (const char *)at->message + f->offset;
-    if (t->punctuation) {
-        put(out, t->punctuation);
+    if (t->next_punctuation) {
+        put_char(out, t->next_punctuation);
     }
-    t->punctuation = ',';
-    if (at->item == 0) {
+    t->next_punctuation = ',';
+    if (at->item_index == 0) {
         put_quoted(out, f->name);
-        put(out, ':');
+        put_char(out, ':');
     }
     if (f->label != PROTOBUF_C_LABEL_REPEATED) {
-        at->field++;
+        at->field_index++;
     } else {
-        if (at->item == 0) {
-            put(out, '[');
+        if (at->item_index == 0) {
+            put_char(out, '[');
         }
-        value = *(char *const *)value + at->item++ * transcode_value_size(f);
+        value = *(char *const *)value + at->item_index++ * transcode_c_value_size(f);
     }
     write_value(t, f, value, out);
 }
 
 void transcoder_begin(struct transcoder *t, const ProtobufCMessage *message)
 {
-    t->stack[0] = (struct transcoder_place){.message = message};
+    t->stack[0] = (struct transcoder_position){.message = message};
     t->depth = 1;
-    t->punctuation = '{';
-    t->bytes = cursor_over(NULL, 0);
-    t->only_counts = false;
-    t->left_out = 0;
+    t->next_punctuation = '{';
+    t->unwritten_value = cursor_over(NULL, 0);
+    t->only_measures_size = false;
+    t->measured_size = 0;
 }
 
 bool transcoder_write(struct transcoder *t, struct buf *out, size_t room)
 {
     while (t->depth > 0 && out->size < room) {
-        if (t->bytes.left) {
-            write_piece(t, out);
+        if (t->unwritten_value.left) {
+            write_base64_piece(t, out);
         } else {
-            write_next(t, out);
+            write_next_value(t, out);
         }
     }
     return t->depth == 0;
 }
 
-size_t transcode_size(const ProtobufCMessage *message)
+size_t transcode_json_size(const ProtobufCMessage *message)
 {
     struct buf piece = BUF_INIT;
     struct transcoder t;
 
     transcoder_begin(&t, message);
-    t.only_counts = true;
+    t.only_measures_size = true;
     while (t.depth > 0) {
         piece.size = 0;
         (void)transcoder_write(&t, &piece, PIECE_BYTES);
-        t.left_out += piece.size;
+        t.measured_size += piece.size;
     }
     buf_done(&piece);
-    return t.left_out;
+    return t.measured_size;
 }

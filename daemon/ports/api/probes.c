@@ -8,36 +8,38 @@ static void put_health(struct exchange *x, const struct user *user)
 {
     (void)user;
     x->status = etcd_is_healthy(x->shared->calls) ? 200 : 503;
-    buf_printf(x->body, "{\"health\":\"%s\"}", x->status == 200 ? "true" : "false");
+    buf_printf(x->reply_body, "{\"health\":\"%s\"}", x->status == 200 ? "true" : "false");
 }
 
 static void put_version(struct exchange *x, const struct user *user)
 {
     (void)user;
-    buf_put_str(x->body, "{\"etcdserver\":\"" ETCD_VERSION "\",\"etcdcluster\":\"" ETCD_VERSION
-                         "\",\"raftd\":\"" RAFTD_VERSION "\"}");
+    buf_put_str(x->reply_body,
+                "{\"etcdserver\":\"" ETCD_VERSION "\",\"etcdcluster\":\"" ETCD_VERSION
+                "\",\"raftd\":\"" RAFTD_VERSION "\"}");
 }
 
-static void put_live(struct exchange *x, const struct user *user)
+static void put_livez_reply(struct exchange *x, const struct user *user)
 {
     (void)user;
-    x->type = HTTP_TYPE_TEXT;
-    buf_put_str(x->body, "ok\n");
+    x->content_type = HTTP_TYPE_TEXT;
+    buf_put_str(x->reply_body, "ok\n");
 }
 
 /* Builds the answer to /readyz. A node that is otherwise ready gets 503 if it still refuses etcd's
  * calls, which need level 2. */
-static void put_ready(struct exchange *x, const struct user *user)
+static void put_readyz_reply(struct exchange *x, const struct user *user)
 {
-    const struct api_probes *p = &x->shared->probes;
-    const bool is_ready = p->put_ready(p->server, http_query_has(x->request, "verbose"), x->body);
+    const struct api_health_callbacks *p = &x->shared->health_callbacks;
+    const bool is_ready =
+        p->put_ready(p->server, http_query_has(x->request, "verbose"), x->reply_body);
 
     (void)user;
-    x->type = HTTP_TYPE_TEXT;
+    x->content_type = HTTP_TYPE_TEXT;
     x->status = is_ready && etcd_is_healthy(x->shared->calls) ? 200 : 503;
     if (is_ready && x->status != 200) {
-        x->body->size = 0;
-        buf_put_str(x->body, "not ready: api: this node cannot serve all calls yet\n");
+        x->reply_body->size = 0;
+        buf_put_str(x->reply_body, "not ready: api: this node cannot serve all calls yet\n");
     }
 }
 
@@ -45,18 +47,18 @@ static void put_ready(struct exchange *x, const struct user *user)
  * may lie outside that prefix. */
 static void put_metrics(struct exchange *x, const struct user *user)
 {
-    const struct api_probes *p = &x->shared->probes;
+    const struct api_health_callbacks *p = &x->shared->health_callbacks;
 
-    x->type = HTTP_TYPE_METRICS;
-    p->put_metrics(p->server, !user || !user->prefix[0], x->body);
+    x->content_type = HTTP_TYPE_METRICS;
+    p->put_metrics(p->server, !user || !user->key_prefix[0], x->reply_body);
 }
 
 const struct health_path *health_path_find(const struct http_request *r)
 {
     static const struct health_path probes[] = {{"/health", true, put_health},
                                                 {"/version", true, put_version},
-                                                {"/livez", true, put_live},
-                                                {"/readyz", true, put_ready},
+                                                {"/livez", true, put_livez_reply},
+                                                {"/readyz", true, put_readyz_reply},
                                                 {"/metrics", false, put_metrics}};
     const bool is_haproxy = http_method(r) == HTTP_OPTIONS && strcmp(http_path(r), "/") == 0;
 

@@ -29,8 +29,8 @@ struct users {
 
 /* Returns the next user with this name after `last`, or NULL. If `last` is NULL, the search starts
  * at the beginning. */
-static const struct user *find_next(const struct users *users, const struct user *last,
-                                    const char *name, size_t size)
+static const struct user *find_next_by_name(const struct users *users, const struct user *last,
+                                            const char *name, size_t size)
 {
     for (uint32_t i = last ? (uint32_t)(last - users->items) + 1 : 0; i < users->count; i++) {
         const struct user *user = &users->items[i];
@@ -42,33 +42,33 @@ static const struct user *find_next(const struct users *users, const struct user
     return NULL;
 }
 
-static const struct user *find(const struct users *users, const char *name, size_t size)
+static const struct user *find_by_name(const struct users *users, const char *name, size_t size)
 {
-    return find_next(users, NULL, name, size);
+    return find_next_by_name(users, NULL, name, size);
 }
 
-static bool has_secret(const struct user *user, const void *secret, size_t size)
+static bool secret_matches(const struct user *user, const void *secret, size_t size)
 {
     uint8_t hash[USER_HASH_SIZE];
 
     rd_assert(SHA256(secret, size, hash));
-    return user && CRYPTO_memcmp(hash, user->hash, sizeof hash) == 0;
+    return user && CRYPTO_memcmp(hash, user->secret_hash, sizeof hash) == 0;
 }
 
 static const struct user *find_by_secret(const struct users *users, const char *name,
                                          size_t name_size, const void *secret, size_t size)
 {
-    const struct user *user = find(users, name, name_size);
+    const struct user *user = find_by_name(users, name, name_size);
 
-    while (!has_secret(user, secret, size) && user) {
-        user = find_next(users, user, name, name_size);
+    while (!secret_matches(user, secret, size) && user) {
+        user = find_next_by_name(users, user, name, name_size);
     }
     return user;
 }
 
 /* ---- The file ---- */
 
-static FILE *open_private(const char *path, struct buf *errors)
+static FILE *open_if_private(const char *path, struct buf *errors)
 {
     struct stat st;
     bool exists = stat(path, &st) == 0;
@@ -81,7 +81,7 @@ static FILE *open_private(const char *path, struct buf *errors)
         buf_printf(errors,
                    "%s:0: every local user can read or write api.users, and a hash is enough to "
                    "log in; run: chmod o-rwx %s\n",
-                   path, shell_path(path).text);
+                   path, shell_quote_path(path).text);
         return NULL;
     }
     FILE *file = fopen(path, "re");
@@ -92,7 +92,7 @@ static FILE *open_private(const char *path, struct buf *errors)
 }
 
 /* Parses one line of the file, and adds its user to the list. Returns NULL, or an error message. */
-static const char *add_line(struct users *users, const struct text_line *line)
+static const char *add_user_from_line(struct users *users, const struct text_line *line)
 {
     struct buf copy = BUF_INIT;
     struct user user;
@@ -104,16 +104,16 @@ static const char *add_line(struct users *users, const struct text_line *line)
     if (wrong || !user.name[0]) {
         return wrong;
     }
-    const struct user *first = find(users, user.name, strlen(user.name));
-    if (first && find_next(users, first, user.name, strlen(user.name))) {
+    const struct user *first = find_by_name(users, user.name, strlen(user.name));
+    if (first && find_next_by_name(users, first, user.name, strlen(user.name))) {
         return "two earlier lines have the same name, and a user has at most two secrets; delete "
                "the oldest line";
     }
-    if (first && strcmp(first->prefix, user.prefix) != 0) {
+    if (first && strcmp(first->key_prefix, user.key_prefix) != 0) {
         return "an earlier line has the same name and another prefix; give both secrets of a user "
                "the same prefix, or delete one line";
     }
-    if (has_secret(&user, "", 0)) {
+    if (secret_matches(&user, "", 0)) {
         return "this is the hash of an empty secret; raftctl new-user prints a line with a random "
                "one";
     }
@@ -124,9 +124,9 @@ static const char *add_line(struct users *users, const struct text_line *line)
 
 /* Reads the users file into `content`, provided that other local users have no access to it.
  * Returns false after appending an error. */
-static bool read_private(const char *path, struct buf *content, struct buf *errors)
+static bool read_file_if_private(const char *path, struct buf *content, struct buf *errors)
 {
-    FILE *file = open_private(path, errors);
+    FILE *file = open_if_private(path, errors);
     char block[4096];
 
     if (!file) {
@@ -146,16 +146,16 @@ static bool read_private(const char *path, struct buf *content, struct buf *erro
 int users_load(const char *path, struct buf *errors, struct users **out)
 {
     struct buf content = BUF_INIT;
-    struct text_reader lines = text_reader_of(&content);
+    struct text_reader lines = text_reader_for_file(&content);
     struct text_line line;
     struct users *users = mem_zalloc(sizeof *users);
-    bool is_valid = read_private(path, &content, errors);
+    bool is_valid = read_file_if_private(path, &content, errors);
 
     while (is_valid && text_next_line(&lines, &line)) {
-        const char *wrong = line.error ? line.error : add_line(users, &line);
+        const char *wrong = line.error ? line.error : add_user_from_line(users, &line);
 
         if (wrong) {
-            buf_printf(errors, "%s:%" PRIu64 ": %s\n", path, lines.number, wrong);
+            buf_printf(errors, "%s:%" PRIu64 ": %s\n", path, lines.line_number, wrong);
             is_valid = false;
         }
     }
@@ -184,10 +184,10 @@ const struct user *users_all(const struct users *users, uint32_t *count)
 
 const struct user *users_find_same(const struct users *users, const struct user *user)
 {
-    const struct user *found = find(users, user->name, strlen(user->name));
+    const struct user *found = find_by_name(users, user->name, strlen(user->name));
 
     while (found && memcmp(found, user, sizeof *user) != 0) {
-        found = find_next(users, found, user->name, strlen(user->name));
+        found = find_next_by_name(users, found, user->name, strlen(user->name));
     }
     return found;
 }
@@ -212,14 +212,14 @@ void users_put_token(const struct user *user, const struct uuid *cluster, struct
 
     buf_put(&subject, cluster, sizeof *cluster);
     buf_put_str(&subject, user->name);
-    rd_assert(
-        HMAC(EVP_sha256(), user->hash, sizeof user->hash, subject.data, subject.size, mac, NULL));
+    rd_assert(HMAC(EVP_sha256(), user->secret_hash, sizeof user->secret_hash, subject.data,
+                   subject.size, mac, NULL));
     buf_printf(out, "%s:", user->name);
     buf_put_hex(out, mac, sizeof mac);
     buf_done(&subject);
 }
 
-static const struct user *by_basic(const struct users *users, const char *encoded)
+static const struct user *find_by_basic_auth(const struct users *users, const char *encoded)
 {
     struct buf pair = BUF_INIT;
 
@@ -234,7 +234,7 @@ static const struct user *by_basic(const struct users *users, const char *encode
     return user;
 }
 
-static bool has_token(const struct user *user, const char *token, const struct uuid *cluster)
+static bool token_matches(const struct user *user, const char *token, const struct uuid *cluster)
 {
     struct buf right = BUF_INIT;
 
@@ -245,51 +245,51 @@ static bool has_token(const struct user *user, const char *token, const struct u
     return is_right;
 }
 
-static const struct user *by_token(const struct users *users, const char *token,
-                                   const struct uuid *cluster)
+static const struct user *find_by_token(const struct users *users, const char *token,
+                                        const struct uuid *cluster)
 {
     const size_t size = strcspn(token, ":");
-    const struct user *user = find(users, token, size);
+    const struct user *user = find_by_name(users, token, size);
 
-    while (user && !has_token(user, token, cluster)) {
-        user = find_next(users, user, token, size);
+    while (user && !token_matches(user, token, cluster)) {
+        user = find_next_by_name(users, user, token, size);
     }
     return user;
 }
 
-enum etcd_failure users_identify(const struct users *users, const char *credentials,
-                                 const struct uuid *cluster, const struct user **out)
+enum etcd_failure users_authenticate(const struct users *users, const char *credentials,
+                                     const struct uuid *cluster, const struct user **out)
 {
     if (!credentials || !*credentials) {
         return ETCD_NO_USER;
     }
     if (strncasecmp(credentials, BASIC, strlen(BASIC)) == 0) {
-        *out = by_basic(users, credentials + strlen(BASIC));
+        *out = find_by_basic_auth(users, credentials + strlen(BASIC));
         return *out ? ETCD_OK : ETCD_WRONG_SECRET;
     }
     credentials += strncasecmp(credentials, BEARER, strlen(BEARER)) == 0 ? strlen(BEARER) : 0;
-    *out = by_token(users, credentials, cluster);
+    *out = find_by_token(users, credentials, cluster);
     return *out ? ETCD_OK : ETCD_BAD_TOKEN;
 }
 
-const char *users_name(const struct users *users, const char *name)
+const char *users_loggable_name(const struct users *users, const char *name)
 {
-    const struct user *user = find(users, name, strcspn(name, ":"));
+    const struct user *user = find_by_name(users, name, strcspn(name, ":"));
 
     return user ? user->name : NULL;
 }
 
-const char *users_name_in(const struct users *users, const char *credentials)
+const char *users_name_in_credentials(const struct users *users, const char *credentials)
 {
     struct buf pair = BUF_INIT;
     const char *last_word = strrchr(credentials, ' ');
 
     last_word = last_word ? last_word + 1 : credentials;
     if (strncasecmp(credentials, BASIC, strlen(BASIC)) != 0) {
-        return users_name(users, last_word);
+        return users_loggable_name(users, last_word);
     }
     (void)base64_decode(last_word, strlen(last_word), &pair);
-    const char *name = users_name(users, buf_str(&pair));
+    const char *name = users_loggable_name(users, buf_str(&pair));
     buf_done(&pair);
     return name;
 }

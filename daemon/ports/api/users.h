@@ -29,11 +29,11 @@ const struct user *users_log_in(const struct users *users, const char *name, con
 void users_put_token(const struct user *user, const struct uuid *cluster, struct buf *out);
 /* Finds the user for the credentials of a request, which are "Basic ...", a token, or NULL. Returns
  * ETCD_OK with the user in `*out`, or the reason for the refusal. */
-enum etcd_failure users_identify(const struct users *users, const char *credentials,
-                                 const struct uuid *cluster, const struct user **out);
+enum etcd_failure users_authenticate(const struct users *users, const char *credentials,
+                                     const struct uuid *cluster, const struct user **out);
 /* Returns `name` in a form that may be logged: the name if a user has it, and otherwise NULL,
  * because the text may be a secret. */
-const char *users_name(const struct users *users, const char *name);
-const char *users_name_in(const struct users *users, const char *credentials);
+const char *users_loggable_name(const struct users *users, const char *name);
+const char *users_name_in_credentials(const struct users *users, const char *credentials);
 
 #endif

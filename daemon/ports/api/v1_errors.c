@@ -6,10 +6,10 @@
 /* Sorted by status. If a code has several rows, a call that ends with it gets the one that is not
  * special. */
 /* clang-format off */
-static const struct error {
+static const struct v1_error_row {
     int status, code;
     const char *help;
-    bool is_special;
+    bool is_alternate_status;
 } errors[] = {
     {400, RD_EINVALID, "A parameter or a header is wrong or unknown.", false},
     {401, RD_ENO_USER, "The port has users, and the credentials are missing or wrong.", false},
@@ -42,8 +42,8 @@ enum { ERRORS = sizeof errors / sizeof *errors };
 
 int v1_error_status(int code)
 {
-    for (const struct error *e = errors; e < errors + ERRORS; e++) {
-        if (e->code == -code && !e->is_special) {
+    for (const struct v1_error_row *e = errors; e < errors + ERRORS; e++) {
+        if (e->code == -code && !e->is_alternate_status) {
             return e->status;
         }
     }
@@ -59,7 +59,7 @@ const char *v1_error_name(int code)
 bool api_error_at(size_t index, struct http_error *out)
 {
     if (index < ERRORS) {
-        const struct error *e = &errors[index];
+        const struct v1_error_row *e = &errors[index];
 
         *out = (struct http_error){e->status, v1_error_name(-e->code), e->help};
     }

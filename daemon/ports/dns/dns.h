@@ -19,7 +19,7 @@ enum { DNS_READS_MAX = 32, DNS_WAITING_MAX = 512, DNS_LISTEN_MAX = 8 };
 struct dns_config {
     uint32_t listen_count;
     const char *listen[DNS_LISTEN_MAX]; /* "host:port" */
-    bool shows_locks;
+    bool answers_lock_names;
     void *server;
     /* Called by dns_turn() for each query. It must call dns_answer() once, now or later. */
     void (*on_query)(void *server, struct dns_query *query);
@@ -38,9 +38,9 @@ void dns_turn(struct dns *d);
  * leader. */
 const char *dns_lock_name(const struct dns_query *query);
 /* Returns what follows "_tcp." or "_udp." at the start of the name, or NULL. */
-const char *dns_after_protocol(const char *name);
+const char *dns_skip_protocol_label(const char *name);
 
-enum dns_finding {
+enum dns_holder_status {
     DNS_UNSURE,
     DNS_NO_HOLDER,
     DNS_ONLY_BELOW, /* no holder, but a name below this one may have records */
@@ -49,12 +49,12 @@ enum dns_finding {
 
 /* a lock's holder, or the leader. The data is borrowed, and only for DNS_FOUND */
 struct dns_holder {
-    enum dns_finding finding;
-    struct cursor value;
+    enum dns_holder_status status;
+    struct cursor lock_value;
     /* The name and addresses of the holder's member; "" if unknown. */
-    const char *name;
-    const char *address; /* "host:port" */
-    const char *ip;      /* what that host resolves to */
+    const char *member_name;
+    const char *member_address; /* "host:port" */
+    const char *member_ip;      /* what that host resolves to */
 };
 /* Sends the answer that describes `holder`, and frees the query. */
 void dns_answer(struct dns_query *query, const struct dns_holder *holder);

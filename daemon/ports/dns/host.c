@@ -12,7 +12,7 @@
 
 enum { TEXT_SIZE = 1024, LABEL_MAX = 63 };
 
-enum form {
+enum host_value_form {
     FORM_OTHER,
     FORM_BARE_NAME, /* may be any word, and is the default value of `raftctl lock` */
     FORM_ADDRESS,   /* an IP address, or a host with a port or a scheme. The host may be empty */
@@ -20,7 +20,7 @@ enum form {
 
 /* Returns true if the text is a valid host name. Its last label must not be a number, as it is in a
  * version or a malformed IP address. */
-static bool is_name(const char *text)
+static bool is_valid_host_name(const char *text)
 {
     for (;;) {
         size_t size = strspn(text, LETTERS DIGITS "-_");
@@ -43,7 +43,7 @@ static bool set_host(struct dns_host *host, const char *text)
     host->ip_size = inet_pton(AF_INET, text, host->ip) == 1    ? 4
                     : inet_pton(AF_INET6, text, host->ip) == 1 ? 16
                                                                : 0;
-    if (size > DNS_NAME_MAX || (!host->ip_size && !is_name(text))) {
+    if (size > DNS_NAME_MAX || (!host->ip_size && !is_valid_host_name(text))) {
         return false;
     }
     (void)snprintf(host->text, sizeof host->text, "%.*s", (int)size - (text[size - 1] == '.'),
@@ -69,7 +69,7 @@ static char *host_part_of_url(char *text, uint16_t *port)
 
 /* Splits HOST[:PORT] in place, stores the port if there is one, and returns the host without the
  * brackets of IPv6. Returns NULL if the port is invalid. */
-static char *split(char *text, uint16_t *port)
+static char *split_host_and_port(char *text, uint16_t *port)
 {
     char *end = strchr(text, text[0] == '[' ? ']' : ':');
     uint64_t number = *port;
@@ -87,7 +87,7 @@ static char *split(char *text, uint16_t *port)
     return host;
 }
 
-static enum form parse(struct cursor value, struct dns_host *out)
+static enum host_value_form parse_holder_value(struct cursor value, struct dns_host *out)
 {
     char text[TEXT_SIZE] = "";
     struct dns_host host = {.port = 0};
@@ -104,7 +104,7 @@ static enum form parse(struct cursor value, struct dns_host *out)
     if (!url_host) {
         text[strcspn(text, "/")] = 0; /* a path, or the length of a network's prefix */
     }
-    const char *name = split(url_host ? url_host : text, &host.port);
+    const char *name = split_host_and_port(url_host ? url_host : text, &host.port);
     if (!name || (name[0] ? !set_host(&host, name) : !host.port)) {
         return FORM_OTHER;
     }
@@ -114,8 +114,8 @@ static enum form parse(struct cursor value, struct dns_host *out)
 
 /* Returns true if the host in a holder's value only stands for the holder's own member: it is
  * empty, a wildcard address, or the member's host or name. */
-static bool means_member(const struct dns_host *host, const struct dns_host *member,
-                         const char *member_name)
+static bool refers_to_own_member(const struct dns_host *host, const struct dns_host *member,
+                                 const char *member_name)
 {
     static const uint8_t wildcard[sizeof host->ip];
 
@@ -126,20 +126,21 @@ static bool means_member(const struct dns_host *host, const struct dns_host *mem
                                                   strcasecmp(host->text, member_name) == 0));
 }
 
-struct dns_host dns_host_of(const struct dns_holder *holder, bool is_leader)
+struct dns_host dns_host_of_holder(const struct dns_holder *holder, bool is_leader)
 {
     struct dns_host member = {.port = 0}, host = {.port = 0};
-    enum form form = parse(holder->value, &host);
+    enum host_value_form form = parse_holder_value(holder->lock_value, &host);
 
-    (void)parse(cursor_over(holder->address, strlen(holder->address)), &member);
-    if (form == FORM_ADDRESS && !means_member(&host, &member, holder->name)) {
+    (void)parse_holder_value(cursor_over(holder->member_address, strlen(holder->member_address)),
+                             &member);
+    if (form == FORM_ADDRESS && !refers_to_own_member(&host, &member, holder->member_name)) {
         return host;
     }
     if (form == FORM_BARE_NAME && !member.text[0] && strchr(host.text, '.')) {
         return host;
     }
-    if (!member.ip_size && holder->ip[0]) { /* many resolvers do not follow a CNAME */
-        (void)set_host(&member, holder->ip);
+    if (!member.ip_size && holder->member_ip[0]) { /* many resolvers do not follow a CNAME */
+        (void)set_host(&member, holder->member_ip);
     }
     member.port = form == FORM_ADDRESS || !is_leader ? host.port : member.port;
     return member;

@@ -29,7 +29,8 @@ struct dns_request {
 };
 
 /* Parses the query in `packet`, and replaces it by an answer that has the question and no record.
- * Returns false for a bad query. `packet` is then the refusal, or is empty if none is to be sent. */
+ * Returns false for a bad query. `packet` is then the refusal, or is empty if none is to be
+ * sent. */
 bool dns_codec_parse(struct dns_request *request);
 void dns_codec_add_flags(struct dns_request *request, uint8_t flags);
 void dns_codec_set_rcode(struct dns_request *request, int rcode);
@@ -53,23 +54,24 @@ struct dns_host {
 /* Returns the host and port at which clients reach the holder: from its value if that is an
  * address, and otherwise from its member. The member's port is that of raftd, so it is used only
  * for the leader. */
-struct dns_host dns_host_of(const struct dns_holder *holder, bool is_leader);
+struct dns_host dns_host_of_holder(const struct dns_holder *holder, bool is_leader);
 
 /* ---- zone.c: the names under raftd, and their records ---- */
 
 enum { DNS_ZONE_ASK = -1 };
 
-struct dns_subject {
-    char lock[DNS_NAME_MAX + 1]; /* in lower case; "" for the leader */
-    size_t service_size;         /* length of a prefix such as "_smtp._tcp." before the name */
+struct dns_query_target {
+    char lock_name[DNS_NAME_MAX + 1]; /* in lower case; "" for the leader */
+    size_t srv_prefix_size;           /* length of a prefix such as "_smtp._tcp." before the name */
 };
 
 /* Finds out what the query asks for, and stores that in `out`. Returns DNS_ZONE_ASK if the answer
  * depends on the holder. Otherwise it adds the records to the request, and returns the response
  * code. */
-int dns_zone_begin(struct dns_request *request, bool shows_locks, struct dns_subject *out);
+int dns_zone_classify_query(struct dns_request *request, bool shows_locks,
+                            struct dns_query_target *out);
 /* Adds the records that describe `holder` to the request, and returns the response code. */
-int dns_zone_finish(struct dns_request *request, const struct dns_subject *subject,
-                    const struct dns_holder *holder);
+int dns_zone_add_holder_records(struct dns_request *request, const struct dns_query_target *subject,
+                                const struct dns_holder *holder);
 
 #endif

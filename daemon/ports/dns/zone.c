@@ -17,16 +17,16 @@ enum { STRING_MAX = 255 };
 
 struct zone_answer {
     struct dns_request *request;
-    const char *name;
-    uint32_t records;
-    bool is_cut;
-    struct buf data; /* of the next record */
+    const char *query_name;
+    uint32_t record_count;
+    bool is_truncated;
+    struct buf record_data; /* of the next record */
 };
 
 static struct zone_answer answer_begin(struct dns_request *request)
 {
     dns_codec_add_flags(request, DNS_AUTHORITATIVE);
-    return (struct zone_answer){.request = request, .name = request->name};
+    return (struct zone_answer){.request = request, .query_name = request->name};
 }
 
 /* Marks the answer as truncated. Without that flag, an answer that lacks its record would say that
@@ -34,17 +34,17 @@ static struct zone_answer answer_begin(struct dns_request *request)
 static void set_truncated(struct zone_answer *a)
 {
     dns_codec_add_flags(a->request, DNS_TRUNCATED);
-    a->is_cut = true;
+    a->is_truncated = true;
 }
 
-static void add(struct zone_answer *a, ns_sect section, const char *name, int type)
+static void add_record(struct zone_answer *a, ns_sect section, const char *name, int type)
 {
-    if (dns_codec_add_record(a->request, section, name, type, &a->data)) {
-        a->records++;
+    if (dns_codec_add_record(a->request, section, name, type, &a->record_data)) {
+        a->record_count++;
     } else if (section == ns_s_an) {
         set_truncated(a);
     }
-    buf_done(&a->data);
+    buf_done(&a->record_data);
 }
 
 /* Adds the zone's SOA record. All its times are 0, so resolvers do not cache a negative answer. */
@@ -52,34 +52,34 @@ static void add_soa(struct zone_answer *a, ns_sect section)
 {
     static const uint8_t numbers[20];
 
-    dns_put_name(&a->data, ZONE);
-    dns_put_name(&a->data, "");
-    buf_put(&a->data, numbers, sizeof numbers);
-    add(a, section, a->name + strlen(a->name) - strlen(ZONE), ns_t_soa);
+    dns_put_name(&a->record_data, ZONE);
+    dns_put_name(&a->record_data, "");
+    buf_put(&a->record_data, numbers, sizeof numbers);
+    add_record(a, section, a->query_name + strlen(a->query_name) - strlen(ZONE), ns_t_soa);
 }
 
 static int answer_end(struct zone_answer *a, int rcode)
 {
-    if (a->records == 0 && !a->is_cut) {
+    if (a->record_count == 0 && !a->is_truncated) {
         add_soa(a, ns_s_ns);
     }
     return rcode;
 }
 
-static int type_of(const struct dns_host *host)
+static int host_record_type(const struct dns_host *host)
 {
     return host->ip_size == 4 ? ns_t_a : host->ip_size ? ns_t_aaaa : ns_t_cname;
 }
 
-static void add_host(struct zone_answer *a, ns_sect section, const char *name,
-                     const struct dns_host *host)
+static void add_host_record(struct zone_answer *a, ns_sect section, const char *name,
+                            const struct dns_host *host)
 {
     if (host->ip_size) {
-        buf_put(&a->data, host->ip, host->ip_size);
+        buf_put(&a->record_data, host->ip, host->ip_size);
     } else {
-        dns_put_name(&a->data, host->text);
+        dns_put_name(&a->record_data, host->text);
     }
-    add(a, section, name, type_of(host));
+    add_record(a, section, name, host_record_type(host));
 }
 
 /* Adds an SRV record for `host`. Its target has to be a name, so for an IP address it is `name`,
@@ -89,11 +89,11 @@ static void add_srv(struct zone_answer *a, const char *name, const struct dns_ho
 {
     const uint8_t numbers[] = {0, 0, 0, 1, (uint8_t)(host->port >> 8U), (uint8_t)host->port};
 
-    buf_put(&a->data, numbers, sizeof numbers);
-    dns_put_name(&a->data, host->ip_size ? name : host->text);
-    add(a, ns_s_an, a->name, ns_t_srv);
-    if (host->ip_size && a->records) {
-        add_host(a, ns_s_ar, name, host);
+    buf_put(&a->record_data, numbers, sizeof numbers);
+    dns_put_name(&a->record_data, host->ip_size ? name : host->text);
+    add_record(a, ns_s_an, a->query_name, ns_t_srv);
+    if (host->ip_size && a->record_count) {
+        add_host_record(a, ns_s_ar, name, host);
     }
 }
 
@@ -105,27 +105,27 @@ static void add_txt(struct zone_answer *a, struct cursor text)
     }
     struct buf shown = BUF_INIT;
 
-    password_put_hidden(&shown, text);
+    password_put_redacted(&shown, text);
     for (text = cursor_over(shown.data, shown.size); text.left;) {
         size_t size = min_u64(text.left, STRING_MAX);
 
-        buf_put_u8(&a->data, (uint8_t)size);
-        buf_put(&a->data, cursor_bytes(&text, size), size);
+        buf_put_u8(&a->record_data, (uint8_t)size);
+        buf_put(&a->record_data, cursor_bytes(&text, size), size);
     }
     buf_done(&shown);
-    add(a, ns_s_an, a->name, ns_t_txt);
+    add_record(a, ns_s_an, a->query_name, ns_t_txt);
 }
 
 /* ---- Names ---- */
 
-static bool is_below(const char *name, const char *parent)
+static bool is_subdomain_of(const char *name, const char *parent)
 {
     size_t size = strlen(name), end = strlen(parent);
 
     return size > end && name[size - end - 1] == '.' && strcasecmp(name + size - end, parent) == 0;
 }
 
-const char *dns_after_protocol(const char *name)
+const char *dns_skip_protocol_label(const char *name)
 {
     size_t size = strlen("_tcp.");
 
@@ -134,60 +134,62 @@ const char *dns_after_protocol(const char *name)
                : NULL;
 }
 
-static size_t service_size(const char *name)
+static size_t srv_prefix_size(const char *name)
 {
     const char *dot = strchr(name, '.');
-    const char *rest = name[0] == '_' && dot ? dns_after_protocol(dot + 1) : NULL;
+    const char *rest = name[0] == '_' && dot ? dns_skip_protocol_label(dot + 1) : NULL;
 
     return rest ? (size_t)(rest - name) : 0;
 }
 
 /* Answers a query that is about neither a lock nor the leader: the zone itself, a name that only
  * has others below it, or one that does not exist. Returns the response code. */
-static int answer_other(struct dns_request *request)
+static int answer_static_name(struct dns_request *request)
 {
     struct zone_answer a = answer_begin(request);
-    bool is_zone = strcasecmp(a.name, ZONE) == 0;
-    const char *rest = dns_after_protocol(a.name);
+    bool is_zone = strcasecmp(a.query_name, ZONE) == 0;
+    const char *rest = dns_skip_protocol_label(a.query_name);
     bool exists =
-        is_zone || strcasecmp(a.name, LOCKS) == 0 || (rest && strcasecmp(rest, LEADER) == 0);
+        is_zone || strcasecmp(a.query_name, LOCKS) == 0 || (rest && strcasecmp(rest, LEADER) == 0);
     int type = request->type;
 
     if (is_zone && (type == ns_t_soa || type == ns_t_any)) {
         add_soa(&a, ns_s_an);
     } else if (is_zone && type == ns_t_ns) { /* the zone names itself, as in RFC 6303 */
-        dns_put_name(&a.data, ZONE);
-        add(&a, ns_s_an, a.name, type);
+        dns_put_name(&a.record_data, ZONE);
+        add_record(&a, ns_s_an, a.query_name, type);
     }
     return answer_end(&a, exists ? ns_r_noerror : ns_r_nxdomain);
 }
 
-int dns_zone_begin(struct dns_request *request, bool shows_locks, struct dns_subject *out)
+int dns_zone_classify_query(struct dns_request *request, bool shows_locks,
+                            struct dns_query_target *out)
 {
-    *out = (struct dns_subject){.service_size = service_size(request->name)};
-    const char *name = request->name + out->service_size;
-    bool is_lock = is_below(name, LOCKS);
+    *out = (struct dns_query_target){.srv_prefix_size = srv_prefix_size(request->name)};
+    const char *name = request->name + out->srv_prefix_size;
+    bool is_lock = is_subdomain_of(name, LOCKS);
     if (request->class != ns_c_in || request->type == ns_t_axfr || request->type == ns_t_ixfr ||
-        (!is_below(request->name, ZONE) && strcasecmp(request->name, ZONE) != 0) ||
+        (!is_subdomain_of(request->name, ZONE) && strcasecmp(request->name, ZONE) != 0) ||
         (is_lock && !shows_locks)) {
         return ns_r_refused;
     }
     for (size_t i = 0; is_lock && i < strlen(name) - strlen("." LOCKS); i++) {
-        out->lock[i] = (char)tolower((unsigned char)name[i]);
+        out->lock_name[i] = (char)tolower((unsigned char)name[i]);
     }
-    return is_lock || strcasecmp(name, LEADER) == 0 ? DNS_ZONE_ASK : answer_other(request);
+    return is_lock || strcasecmp(name, LEADER) == 0 ? DNS_ZONE_ASK : answer_static_name(request);
 }
 
 /* Returns the host and port for the answer to `name`. If the value is that same name, the member's
  * host is used, because a CNAME would be a loop. */
-static struct dns_host host_of(const char *name, struct dns_holder holder, bool is_leader)
+static struct dns_host host_without_cname_loop(const char *name, struct dns_holder holder,
+                                               bool is_leader)
 {
-    struct dns_host host = dns_host_of(&holder, is_leader);
+    struct dns_host host = dns_host_of_holder(&holder, is_leader);
     uint16_t port = host.port;
 
     if (strcasecmp(host.text, name) == 0) {
-        holder.value.left = 0;
-        host = dns_host_of(&holder, is_leader);
+        holder.lock_value.left = 0;
+        host = dns_host_of_holder(&holder, is_leader);
         host.port = port;
     }
     return host;
@@ -196,32 +198,34 @@ static struct dns_host host_of(const char *name, struct dns_holder holder, bool 
 /* Returns true if a query of this type is answered with the host's A, AAAA or CNAME record. A name
  * with a CNAME has no other record (RFC 1034), so the name of a service never has one. A query for
  * all types gets only the address, so that a small query has no large answer. */
-static bool asks_for(int type, const struct dns_host *host, bool is_service)
+static bool wants_host_record(int type, const struct dns_host *host, bool is_service)
 {
-    return host->ip_size ? type == type_of(host) || type == ns_t_any : host->text[0] && !is_service;
+    return host->ip_size ? type == host_record_type(host) || type == ns_t_any
+                         : host->text[0] && !is_service;
 }
 
-int dns_zone_finish(struct dns_request *request, const struct dns_subject *subject,
-                    const struct dns_holder *holder)
+int dns_zone_add_holder_records(struct dns_request *request, const struct dns_query_target *subject,
+                                const struct dns_holder *holder)
 {
-    if (holder->finding == DNS_UNSURE) {
+    if (holder->status == DNS_UNSURE) {
         return ns_r_servfail;
     }
     struct zone_answer a = answer_begin(request);
-    bool is_service = subject->service_size > 0;
-    if (holder->finding != DNS_FOUND) {
-        return answer_end(&a, holder->finding == DNS_ONLY_BELOW && !is_service ? ns_r_noerror
-                                                                               : ns_r_nxdomain);
+    bool is_service = subject->srv_prefix_size > 0;
+    if (holder->status != DNS_FOUND) {
+        return answer_end(&a, holder->status == DNS_ONLY_BELOW && !is_service ? ns_r_noerror
+                                                                              : ns_r_nxdomain);
     }
-    const char *name = a.name + subject->service_size;
-    const struct dns_host host = host_of(name, *holder, !subject->lock[0]);
+    const char *name = a.query_name + subject->srv_prefix_size;
+    const struct dns_host host = host_without_cname_loop(name, *holder, !subject->lock_name[0]);
     int type = request->type;
-    if (asks_for(type, &host, is_service)) {
-        add_host(&a, ns_s_an, a.name, &host);
+    if (wants_host_record(type, &host, is_service)) {
+        add_host_record(&a, ns_s_an, a.query_name, &host);
     } else if ((type == ns_t_srv || type == ns_t_any) && host.text[0]) {
         add_srv(&a, name, &host);
-    } else if (type == ns_t_txt && (holder->value.left || host.text[0])) {
-        add_txt(&a, holder->value.left ? holder->value : cursor_over(host.text, strlen(host.text)));
+    } else if (type == ns_t_txt && (holder->lock_value.left || host.text[0])) {
+        add_txt(&a, holder->lock_value.left ? holder->lock_value
+                                            : cursor_over(host.text, strlen(host.text)));
     }
     return answer_end(&a, ns_r_noerror);
 }

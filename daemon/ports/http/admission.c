@@ -18,7 +18,7 @@ void http_conn_update_eviction(struct http_conn *c, bool stays)
     } else if (c->phase == CONN_HTTP2) {
         c->eviction_queue = c->is_overflow ? &h->overflow_sessions : NULL;
     } else {
-        c->eviction_queue = c->is_overflow ? &h->overflow : &h->evictable;
+        c->eviction_queue = c->is_overflow ? &h->overflow_conns : &h->evictable;
     }
     if (c->eviction_queue) {
         TAILQ_INSERT_TAIL(&c->eviction_queue->conns, c, eviction_link);
@@ -26,26 +26,26 @@ void http_conn_update_eviction(struct http_conn *c, bool stays)
     }
 }
 
-bool http_try_admit(struct http_conn *c, bool in_any_case)
+bool http_try_promote_overflow(struct http_conn *c, bool in_any_case)
 {
     struct http_server *h = c->http;
 
     if (c->is_overflow &&
-        (in_any_case || h->admitted < h->config.connections_max + h->evictable.count)) {
+        (in_any_case || h->regular_conns_count < h->config.connections_max + h->evictable.count)) {
         c->is_overflow = false;
-        h->admitted++;
+        h->regular_conns_count++;
         http_conn_update_eviction(c, true);
     }
     return !c->is_overflow;
 }
 
-struct http_conn *admission_find_surplus(const struct http_server *h)
+struct http_conn *admission_find_conn_to_evict(const struct http_server *h)
 {
-    if (h->admitted > h->config.connections_max && h->evictable.count > 0) {
+    if (h->regular_conns_count > h->config.connections_max && h->evictable.count > 0) {
         return TAILQ_FIRST(&h->evictable.conns);
     }
     bool is_over = h->conns_count > h->config.connections_max + h->config.overflow_max;
-    return is_over ? TAILQ_FIRST(&h->overflow.conns) : NULL;
+    return is_over ? TAILQ_FIRST(&h->overflow_conns.conns) : NULL;
 }
 
 /* Returns true if there is room for a connection that begins HTTP/2, perhaps by evicting the idle
@@ -57,15 +57,16 @@ bool admission_admit_session(struct http_conn *c, struct http_conn **instead_of)
     const uint32_t sessions_max = h->config.connections_max + h->config.overflow_max / 4 * 3;
 
     *instead_of = NULL;
-    if (http_try_admit(c, false) || h->conns_count - h->overflow.count < sessions_max) {
+    if (http_try_promote_overflow(c, false) ||
+        h->conns_count - h->overflow_conns.count < sessions_max) {
         return true;
     }
-    if (h->now < h->swapped_at + (h->expects_clients ? SWAP_SOON_MS : SWAP_MS)) {
+    if (h->now < h->last_eviction_at + (h->expects_failover_clients ? SWAP_SOON_MS : SWAP_MS)) {
         return false;
     }
-    h->swapped_at = h->now;
+    h->last_eviction_at = h->now;
     TAILQ_FOREACH (*instead_of, &h->overflow_sessions.conns, eviction_link) {
-        if (h->config.http2->is_idle((*instead_of)->session)) {
+        if (h->config.http2->is_idle((*instead_of)->http2_session)) {
             return true;
         }
     }

@@ -12,7 +12,7 @@
 enum { NAMES_SIZE_MAX = 8192 }; /* an /etc/hosts that blocks advertising has thousands of names */
 
 /* Returns the length of the host in HOST[:PORT], without the final dot of an absolute name. */
-static size_t host_size(const char *address)
+static size_t host_part_length(const char *address)
 {
     const size_t size = strcspn(address, ":");
 
@@ -24,7 +24,7 @@ void host_names_add(struct buf *names, const char *address)
     const char *scheme_end = strstr(address, "://");
     const char *host = scheme_end ? scheme_end + strlen("://") : address;
 
-    buf_put(names, host, host_size(host));
+    buf_put(names, host, host_part_length(host));
     buf_put_u8(names, 0);
 }
 
@@ -50,23 +50,23 @@ void host_names_add_own(struct buf *names)
 }
 /* NOLINTEND(concurrency-mt-unsafe) */
 
-static bool is_named(const char *host, size_t size, const char *name)
+static bool host_equals_name(const char *host, size_t size, const char *name)
 {
     return strlen(name) == size && strncasecmp(host, name, size) == 0;
 }
 
 bool host_names_accept(const struct buf *names, const char *header)
 {
-    const size_t size = header ? host_size(header) : 0, suffix = strlen(LOCALHOST);
+    const size_t size = header ? host_part_length(header) : 0, suffix = strlen(LOCALHOST);
 
     if (size == 0 || header[0] == '[' || strspn(header, "0123456789.") >= size ||
         strchr(header, ':') != strrchr(header, ':') /* IPv6 without brackets */ ||
-        is_named(header, size, &LOCALHOST[1]) ||
-        (size > suffix && is_named(header + size - suffix, suffix, LOCALHOST))) {
+        host_equals_name(header, size, &LOCALHOST[1]) ||
+        (size > suffix && host_equals_name(header + size - suffix, suffix, LOCALHOST))) {
         return true;
     }
     for (size_t at = 0; at < names->size; at += strlen((const char *)names->data + at) + 1) {
-        if (is_named(header, size, (const char *)names->data + at)) {
+        if (host_equals_name(header, size, (const char *)names->data + at)) {
             return true;
         }
     }

@@ -18,18 +18,18 @@ struct http2_handler {
     void *(*open)(void *user, struct http_conn *c);
     void (*read)(void *session, const uint8_t *data, size_t size);
     /* Appends output until `out` has `room` bytes, or a little more. It runs within
-     * http_server_turn(), after read() or http2_wake(), and again when the client has taken a full
-     * `out`. Returns false if the connection is to end when `out` is sent. */
+     * http_server_turn(), after read() or http2_schedule_write(), and again when the client has
+     * taken a full `out`. Returns false if the connection is to end when `out` is sent. */
     bool (*write)(void *session, struct buf *out, size_t room);
     /* Returns true if the session has no stream. An idle overflow connection may be closed to make
      * room for another one. */
     bool (*is_idle)(const void *session);
-    void (*closed)(void *session); /* the connection must not be used any more */
+    void (*on_closed)(void *session); /* the connection must not be used any more */
 };
 
 /* Schedules a call of the handler's write(), because the session has something to send. */
-void http2_wake(struct http_conn *c);
+void http2_schedule_write(struct http_conn *c);
 /* Stops or resumes reading from the connection. */
-void http2_pause(struct http_conn *c, bool is_paused);
+void http2_set_read_paused(struct http_conn *c, bool is_paused);
 
 #endif

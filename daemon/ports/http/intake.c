@@ -46,33 +46,33 @@ static const struct http_refusal refusals[] = {
 
 /* Queues a refusal as the connection's last answer. An idle client gets none, because it would take
  * it for the answer to its next request. */
-void intake_refuse(struct http_conn *c, enum http_problem problem)
+void intake_refuse(struct http_conn *c, enum http_request_error problem)
 {
     struct buf json = BUF_INIT, text = BUF_INIT;
 
-    c->http->refused += problem >= HTTP_LONG_HEAD && problem <= HTTP_NO_ROOM;
+    c->http->refused_count += problem >= HTTP_LONG_HEAD && problem <= HTTP_NO_ROOM;
     if (c->phase != CONN_AWAITS_ANSWER && (c->phase != CONN_READS_REQUEST || !c->request)) {
         return;
     }
-    int status = c->http->config.put_refusal(&refusals[problem], c->begin, &json);
+    int status = c->http->config.put_refusal(&refusals[problem], c->request_prefix, &json);
     buf_printf(&text,
                "HTTP/1.1 %d %s\r\nContent-Type: " HTTP_TYPE_JSON
                "\r\nContent-Length: %zu\r\nConnection: close\r\n\r\n%s",
                status, http_reason(status), json.size, buf_str(&json));
-    http_conn_reserve(c, text.size);
-    http_conn_put(c, text.data, text.size);
+    http_conn_reserve_output(c, text.size);
+    http_conn_put_output(c, text.data, text.size);
     buf_done(&json);
     buf_done(&text);
 }
 
 /* Refuses the request that is being read, and lets the connection end. The rest of a large body is
  * read and dropped, because most clients read the answer only when they have sent everything. */
-static void refuse_request(struct http_conn *c, enum http_problem problem)
+static void refuse_request(struct http_conn *c, enum http_request_error problem)
 {
     intake_refuse(c, problem);
     request_free(c->request);
-    c->is_last = problem != HTTP_TOO_LARGE && problem != HTTP_TOO_MANY;
-    http_conn_set_phase(c, c->is_last ? CONN_SENDS_ANSWER : CONN_DISCARDS);
+    c->close_after_send = problem != HTTP_TOO_LARGE && problem != HTTP_TOO_MANY;
+    http_conn_set_phase(c, c->close_after_send ? CONN_SENDS_ANSWER : CONN_DISCARDS);
 }
 
 /* ---- Log lines ---- */
@@ -86,8 +86,9 @@ void http_log_wrong_secret(const struct http_conn *c, const char *user)
     char peer[SOCKET_TEXT_SIZE];
     uint32_t suppressed;
 
-    if (c && log_limit_allows(&c->http->secrets_limit, limit_key, mono_now_ms(), &suppressed)) {
-        socket_peer(c->fd, peer, NULL);
+    if (c &&
+        log_limit_allows(&c->http->bad_secret_log_limit, limit_key, mono_now_ms(), &suppressed)) {
+        socket_format_peer(c->fd, peer, NULL);
         log_warning("api", "a client has sent a wrong secret or token",
                     LOG_STR("user", user ? user : "(unknown)"), LOG_STR("address", peer),
                     LOG_U64("suppressed", suppressed));
@@ -101,8 +102,9 @@ static void refuse_protocol(struct http_conn *c, bool is_tls)
     char peer[SOCKET_TEXT_SIZE];
     uint32_t suppressed;
 
-    if (log_limit_allows(&c->http->protocols_limit, 1 + is_tls, mono_now_ms(), &suppressed)) {
-        socket_peer(c->fd, peer, NULL);
+    if (log_limit_allows(&c->http->bad_protocol_log_limit, 1 + is_tls, mono_now_ms(),
+                         &suppressed)) {
+        socket_format_peer(c->fd, peer, NULL);
         log_warning("http",
                     is_tls ? "refused a client that speaks TLS on a port without TLS"
                            : "refused a client that speaks HTTP/2 or gRPC on the [http] port",
@@ -125,7 +127,7 @@ static void keep_send_queue_short(const struct http_conn *c)
     (void)setsockopt(c->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof bytes);
 }
 
-static void begin_session(struct http_conn *c)
+static void begin_http2_session(struct http_conn *c)
 {
     const struct http_server_config *config = &c->http->config;
     struct http_conn *instead_of;
@@ -135,13 +137,13 @@ static void begin_session(struct http_conn *c)
         return;
     }
     if (instead_of) {
-        http_conn_dismiss(instead_of);
-        http_conn_wake(instead_of);
+        http_conn_close_after_send(instead_of);
+        http_conn_schedule_flush(instead_of);
     }
     request_free(c->request);
     keep_send_queue_short(c);
     http_conn_set_phase(c, CONN_HTTP2);
-    c->session = config->http2->open(config->http2_user, c);
+    c->http2_session = config->http2->open(config->http2_arg, c);
 }
 
 /* Checks a connection's first bytes for the preface of HTTP/2 or a TLS handshake, and starts a
@@ -153,13 +155,13 @@ static void choose_protocol(struct http_conn *c, const struct cursor *in)
     bool is_http2 = in->left >= size && memcmp(in->data, HTTP2_PREFACE, size) == 0;
 
     if (is_http2 && c->http->config.http2) {
-        begin_session(c);
+        begin_http2_session(c);
     } else if (is_http2 || in->data[0] == TLS_HANDSHAKE) {
         refuse_protocol(c, !is_http2);
     }
 }
 
-static enum http_method method_of(const char *name)
+static enum http_method parse_method(const char *name)
 {
     enum http_method method = HTTP_DELETE;
 
@@ -174,62 +176,62 @@ static void deliver_request(struct http_conn *c)
     struct http_server *h = c->http;
     struct http_request *r = c->request;
 
-    h->requests++;
-    c->is_used = true;
-    (void)http_try_admit(c, false);
-    r->method = method_of(r->message.method);
+    h->request_count++;
+    c->has_had_request = true;
+    (void)http_try_promote_overflow(c, false);
+    r->method = parse_method(r->message.method);
     http_conn_set_phase(c, CONN_AWAITS_ANSWER);
-    r->owner = h->config.on_request(h->config.user, r);
+    r->handler_data = h->config.on_request(h->config.callback_arg, r);
 }
 
-static enum http_problem read_message(struct http_conn *c, struct cursor *in)
+static enum http_request_error read_message(struct http_conn *c, struct cursor *in)
 {
     struct http_server *h = c->http;
     struct http_message *m = &c->request->message;
-    enum http_problem problem = message_read(m, in, h->config.body_max);
+    enum http_request_error problem = message_read(m, in, h->config.body_max);
 
-    h->received += m->size - c->received;
-    c->received = m->size;
-    if (problem || c->received <= HTTP_SMALL_MAX) {
+    h->request_bytes += m->bytes_read - c->request_bytes;
+    c->request_bytes = m->bytes_read;
+    if (problem || c->request_bytes <= HTTP_SMALL_MAX) {
         return problem;
     }
-    h->turns_needed = HTTP_PIECE_TURNS;
-    return h->received > HTTP_MEMORY_MAX ? HTTP_TOO_MANY : HTTP_FINE;
+    h->transfer_turns_left = HTTP_PIECE_TURNS;
+    return h->request_bytes > HTTP_MEMORY_MAX ? HTTP_TOO_MANY : HTTP_FINE;
 }
 
-void intake_read(struct http_conn *c, struct cursor *in)
+void intake_parse_request(struct http_conn *c, struct cursor *in)
 {
     if (!c->request) {
         c->request = request_new(c);
-        if (c->is_used) {
+        if (c->has_had_request) {
             http_conn_set_phase(c, CONN_READS_REQUEST); /* restarts the timeout */
         }
         c->timeout_ms = HTTP_REQUEST_MS;
     }
     struct http_message *m = &c->request->message;
-    if (m->size == 0) {
-        size_t size = in->left < sizeof c->begin ? in->left : sizeof c->begin - 1;
+    if (m->bytes_read == 0) {
+        size_t size = in->left < sizeof c->request_prefix ? in->left : sizeof c->request_prefix - 1;
 
-        memcpy(c->begin, in->data, size);
-        c->begin[size] = 0;
+        memcpy(c->request_prefix, in->data, size);
+        c->request_prefix[size] = 0;
     }
-    if (m->size == 0 && !c->is_used) {
+    if (m->bytes_read == 0 && !c->has_had_request) {
         choose_protocol(c, in);
     }
     if (c->phase != CONN_READS_REQUEST) {
         return;
     }
-    enum http_problem problem = read_message(c, in);
+    enum http_request_error problem = read_message(c, in);
     if (problem) {
         refuse_request(c, problem);
-    } else if (m->part == PART_DONE && c->checks_host &&
-               !host_names_accept(c->http->config.host_names, message_header(m, "Host"))) {
+    } else if (m->parse_state == PART_DONE && c->checks_host_header &&
+               !host_names_accept(c->http->config.accepted_host_names, message_header(m, "Host"))) {
         refuse_request(c, HTTP_FOREIGN_HOST);
-    } else if (m->part == PART_DONE) {
+    } else if (m->parse_state == PART_DONE) {
         deliver_request(c);
     } else if (m->expects_continue) {
         m->expects_continue = false;
-        http_conn_reserve(c, strlen(CONTINUE));
-        http_conn_put(c, CONTINUE, strlen(CONTINUE));
+        http_conn_reserve_output(c, strlen(CONTINUE));
+        http_conn_put_output(c, CONTINUE, strlen(CONTINUE));
     }
 }

@@ -23,8 +23,8 @@ typedef llhttp_settings_t http_parser_settings;
 #define http_method_str llhttp_method_name
 #define http_should_keep_alive llhttp_should_keep_alive
 
-/* Initializes llhttp, and turns off the checks that read_first_line() and check_head() do
- * instead. */
+/* Initializes llhttp, and turns off the checks that read_first_line() and
+ * check_encoding_and_expect() do instead. */
 static void parser_begin(http_parser *p, const http_parser_settings *settings)
 {
     llhttp_init(p, HTTP_REQUEST, settings);
@@ -68,7 +68,7 @@ const char *message_next_field(const struct http_message *m, const char *name, c
 {
     const char *head = (const char *)m->head.data;
 
-    name = name ? *value + strlen(*value) + 1 : head + m->fields;
+    name = name ? *value + strlen(*value) + 1 : head + m->headers_offset;
     if (name == head + m->head.size) {
         return NULL;
     }
@@ -76,7 +76,7 @@ const char *message_next_field(const struct http_message *m, const char *name, c
     return name;
 }
 
-static bool is_named(const char *name, const char *wanted)
+static bool header_name_equals(const char *name, const char *wanted)
 {
     return (name[0] | ' ') == (wanted[0] | ' ') && strcasecmp(name, wanted) == 0;
 }
@@ -86,7 +86,7 @@ const char *message_header(const struct http_message *m, const char *name)
     const char *value = NULL;
 
     for (const char *at = NULL; (at = message_next_field(m, at, &value)) != NULL;) {
-        if (is_named(at, name)) {
+        if (header_name_equals(at, name)) {
             return value;
         }
     }
@@ -108,68 +108,68 @@ static int on_url(http_parser *p, const char *text, size_t size)
     struct http_message *m = p->data;
 
     put_text(&m->head, text, size);
-    m->fields = (uint32_t)m->head.size;
+    m->headers_offset = (uint32_t)m->head.size;
     return 0;
 }
 
-static int on_name(http_parser *p, const char *text, size_t size)
+static int on_header_name(http_parser *p, const char *text, size_t size)
 {
     struct http_message *m = p->data;
 
-    if (m->part == PART_HEAD) {
+    if (m->parse_state == PART_HEAD) {
         put_text(&m->head, text, size);
         m->head.data[m->head.size++] = 0; /* an empty value */
     }
     return memchr(text, ' ', size) != NULL;
 }
 
-static int on_value(http_parser *p, const char *text, size_t size)
+static int on_header_value(http_parser *p, const char *text, size_t size)
 {
     struct http_message *m = p->data;
 
     while (size > 0 && (text[size - 1] == ' ' || text[size - 1] == '\t')) {
         size--;
     }
-    if (m->part == PART_HEAD && size > 0) {
+    if (m->parse_state == PART_HEAD && size > 0) {
         m->head.size--;
         put_text(&m->head, text, size);
     }
     return 0;
 }
 
-static int on_head(http_parser *p)
+static int on_headers_complete(http_parser *p)
 {
     struct http_message *m = p->data;
 
-    m->part = p->flags & F_CHUNKED ? PART_CHUNK : PART_BODY;
-    m->left = p->flags & F_CONTENT_LENGTH ? p->content_length : 0;
+    m->parse_state = p->flags & F_CHUNKED ? PART_CHUNK : PART_BODY;
+    m->body_bytes_left = p->flags & F_CONTENT_LENGTH ? p->content_length : 0;
     m->keeps_alive = m->keeps_alive && http_should_keep_alive(p);
     return 0;
 }
 
-static int on_chunk(http_parser *p)
+static int on_chunk_header(http_parser *p)
 {
     struct http_message *m = p->data;
 
-    m->left = p->content_length;
-    m->part = m->left ? PART_CHUNK_END : PART_TRAILERS;
+    m->body_bytes_left = p->content_length;
+    m->parse_state = m->body_bytes_left ? PART_CHUNK_END : PART_TRAILERS;
     return 0;
 }
 
-static int on_end(http_parser *p)
+static int on_request_complete(http_parser *p)
 {
     struct http_message *m = p->data;
 
-    m->part = PART_DONE;
+    m->parse_state = PART_DONE;
     return 0;
 }
 
 static const http_parser_settings callbacks = {.on_url = on_url,
-                                               .on_header_field = on_name,
-                                               .on_header_value = on_value,
-                                               .on_headers_complete = on_head,
-                                               .on_chunk_header = on_chunk,
-                                               .on_message_complete = on_end};
+                                               .on_header_field = on_header_name,
+                                               .on_header_value = on_header_value,
+                                               .on_headers_complete = on_headers_complete,
+                                               .on_chunk_header = on_chunk_header,
+                                               .on_message_complete = on_request_complete};
 
 /* Gives the parser the first `size` bytes of a line, and CRLF. Returns its error, HPE_*. */
 static int parse_line(struct http_message *m, const char *line, size_t size)
@@ -196,24 +196,25 @@ static void split_target(struct http_message *m)
     m->has_fragment = *end == '#';
     *end = 0;
     char *question_mark = path + strcspn(path, "?");
-    m->path = (uint32_t)(path - target);
-    m->query = (uint32_t)(question_mark - target) + (*question_mark == '?');
+    m->path_offset = (uint32_t)(path - target);
+    m->query_offset = (uint32_t)(question_mark - target) + (*question_mark == '?');
     *question_mark = 0;
 }
 
-static enum http_problem check_head(struct http_message *m)
+static enum http_request_error check_encoding_and_expect(struct http_message *m)
 {
     bool may_be_chunked =
-        m->part == PART_CHUNK && !m->is_http_1_0 && !message_header(m, "Content-Length");
+        m->parse_state == PART_CHUNK && !m->is_http_1_0 && !message_header(m, "Content-Length");
     const char *value = NULL;
 
     for (const char *name = NULL; (name = message_next_field(m, name, &value)) != NULL;) {
-        if (is_named(name, "Transfer-Encoding")) {
+        if (header_name_equals(name, "Transfer-Encoding")) {
             if (!may_be_chunked || strcasecmp(value, "chunked") != 0) {
                 return HTTP_AMBIGUOUS;
             }
             may_be_chunked = false;
-        } else if (is_named(name, "Expect") && !m->is_http_1_0 && m->part != PART_DONE) {
+        } else if (header_name_equals(name, "Expect") && !m->is_http_1_0 &&
+                   m->parse_state != PART_DONE) {
             if (strcasecmp(value, "100-continue") != 0) {
                 return HTTP_UNKNOWN_EXPECT;
             }
@@ -227,17 +228,17 @@ static enum http_problem check_head(struct http_message *m)
 
 /* Returns true if the line has no control characters, and does not continue the previous line by
  * beginning with a blank. */
-static bool is_clean(const char *line, size_t size)
+static bool is_line_well_formed(const char *line, size_t size)
 {
     bool has_control = false;
 
-    for (size_t i = utf8_count_plain((const uint8_t *)line, size); i < size; i++) {
+    for (size_t i = utf8_count_plain_ascii((const uint8_t *)line, size); i < size; i++) {
         has_control |= (uint8_t)line[i] < ' ' && line[i] != '\t';
     }
     return !has_control && line[0] != ' ' && line[0] != '\t';
 }
 
-static size_t without_blanks(const char *line, size_t size)
+static size_t size_without_end_blanks(const char *line, size_t size)
 {
     while (size > 0 && isblank((uint8_t)line[size - 1])) {
         size--;
@@ -247,7 +248,7 @@ static size_t without_blanks(const char *line, size_t size)
 
 /* Returns true if the number is close to 2^64 or above. Such numbers are refused here, because the
  * two libraries differ in which of them they accept. */
-static bool is_huge(const char *number, unsigned base)
+static bool is_near_uint64_max(const char *number, unsigned base)
 {
     return isxdigit((uint8_t)*number) &&
            strtoull(number, NULL, (int)base) / base == UINT64_MAX / base;
@@ -257,10 +258,11 @@ static bool is_huge(const char *number, unsigned base)
  * bytes above 127 in a path or a query, where curl sends UTF-8 as it is. So the parser gets a `|`
  * for each, which is valid only there. RTSP and the further methods that llhttp knows are
  * refused. */
-static enum http_problem read_first_line(struct http_message *m, const char *line, size_t size)
+static enum http_request_error read_first_line(struct http_message *m, const char *line,
+                                               size_t size)
 {
     const http_parser *p = m->parser;
-    const size_t end = without_blanks(line, size);
+    const size_t end = size_without_end_blanks(line, size);
     char plain[HTTP_KEY_HEADERS_MAX + 1];
 
     for (size_t i = 0; i < end; i++) {
@@ -282,7 +284,7 @@ static enum http_problem read_first_line(struct http_message *m, const char *lin
     m->method = http_method_str(p->method);
     m->is_http_1_0 = p->http_minor == 0;
     line += strlen(m->method);
-    memcpy(m->head.data, line + strspn(line, " "), m->fields - 1);
+    memcpy(m->head.data, line + strspn(line, " "), m->headers_offset - 1);
     split_target(m);
     return HTTP_FINE;
 }
@@ -290,10 +292,11 @@ static enum http_problem read_first_line(struct http_message *m, const char *lin
 /* Parses one line of the headers or trailers, and returns HTTP_FINE or why it is refused. A tab
  * after Content-Length and an identical repeat of that header are kept from the parser, which would
  * refuse them although the length is unambiguous. */
-static enum http_problem read_field(struct http_message *m, const char *line, size_t size)
+static enum http_request_error read_header_line(struct http_message *m, const char *line,
+                                                size_t size)
 {
     static const char name[] = "Content-Length:";
-    const size_t end = without_blanks(line, size);
+    const size_t end = size_without_end_blanks(line, size);
 
     if (end >= sizeof name && strncasecmp(line, name, sizeof name - 1) == 0) {
         const size_t begin = sizeof name - 1 + strspn(line + sizeof name - 1, " \t");
@@ -303,7 +306,7 @@ static enum http_problem read_field(struct http_message *m, const char *line, si
             memcmp(first, line + begin, end - begin) == 0) {
             return HTTP_FINE;
         }
-        if (!first && is_huge(line + begin, 10)) {
+        if (!first && is_near_uint64_max(line + begin, 10)) {
             return HTTP_TOO_LARGE;
         }
         size = end;
@@ -320,16 +323,16 @@ static enum http_problem read_field(struct http_message *m, const char *line, si
     }
 }
 
-static enum http_problem read_head_line(struct http_message *m, const char *line, size_t size)
+static enum http_request_error read_head_line(struct http_message *m, const char *line, size_t size)
 {
-    if (!is_clean(line, size)) {
+    if (!is_line_well_formed(line, size)) {
         return HTTP_MALFORMED;
     }
-    if (m->lines == 1) {
+    if (m->head_line_count == 1) {
         return read_first_line(m, line, size);
     }
-    const enum http_problem problem = read_field(m, line, size);
-    return problem || m->part == PART_HEAD ? problem : check_head(m);
+    const enum http_request_error problem = read_header_line(m, line, size);
+    return problem || m->parse_state == PART_HEAD ? problem : check_encoding_and_expect(m);
 }
 
 /* Parses the line with the size of a chunk, and returns false if it is invalid. Only blanks and
@@ -339,44 +342,45 @@ static bool read_chunk_size(struct http_message *m, const char *line)
     const size_t digits = strspn(line, "0123456789abcdefABCDEF");
     const char next = line[digits + strspn(line + digits, " ")];
 
-    return digits > 0 && (next == ';' || next == '\r') && !is_huge(line, 16) &&
+    return digits > 0 && (next == ';' || next == '\r') && !is_near_uint64_max(line, 16) &&
            parse_line(m, line, digits) == HPE_OK;
 }
 
 static bool read_chunk_line(struct http_message *m, const char *line, size_t size)
 {
-    if (line[size] != '\r' || !is_clean(line, size)) {
+    if (line[size] != '\r' || !is_line_well_formed(line, size)) {
         return false;
     }
-    if (m->part == PART_CHUNK_END) {
-        m->part = PART_CHUNK;
+    if (m->parse_state == PART_CHUNK_END) {
+        m->parse_state = PART_CHUNK;
         return size == 0 && parse_line(m, line, 0) == HPE_OK;
     }
-    return m->part == PART_CHUNK ? read_chunk_size(m, line)
-                                 : read_field(m, line, size) == HTTP_FINE;
+    return m->parse_state == PART_CHUNK ? read_chunk_size(m, line)
+                                        : read_header_line(m, line, size) == HTTP_FINE;
 }
 
 /* Parses the next line from `in`, and returns HTTP_FINE or why it is refused. An incomplete line
  * stays in `in`. */
-static enum http_problem read_line(struct http_message *m, struct cursor *in, size_t size_max)
+static enum http_request_error read_line(struct http_message *m, struct cursor *in, size_t size_max)
 {
     const uint8_t *end = memchr(in->data, '\n', in->left);
     size_t size = end ? (size_t)(end - in->data) + 1 : in->left;
-    bool is_field = m->part == PART_HEAD || m->part == PART_TRAILERS;
+    bool is_field = m->parse_state == PART_HEAD || m->parse_state == PART_TRAILERS;
 
-    if (size + (is_field ? m->line_bytes : 0) > size_max) {
-        return m->part == PART_HEAD ? HTTP_LONG_HEAD : HTTP_BAD_FRAMING;
+    if (size + (is_field ? m->head_bytes : 0) > size_max) {
+        return m->parse_state == PART_HEAD ? HTTP_LONG_HEAD : HTTP_BAD_FRAMING;
     }
     if (!end) {
         return HTTP_FINE;
     }
     const char *line = (const char *)cursor_bytes(in, size);
-    m->line_bytes += is_field ? (uint32_t)size : 0;
-    if (is_field && ++m->lines > HTTP_LINES_MAX + 2) { /* with the first line and the empty one */
+    m->head_bytes += is_field ? (uint32_t)size : 0;
+    if (is_field &&
+        ++m->head_line_count > HTTP_LINES_MAX + 2) { /* with the first line and the empty one */
         return HTTP_BAD_FRAMING;
     }
     size -= size > 1 && line[size - 2] == '\r' ? 2 : 1;
-    if (m->part == PART_HEAD) {
+    if (m->parse_state == PART_HEAD) {
         return read_head_line(m, line, size);
     }
     return read_chunk_line(m, line, size) ? HTTP_FINE : HTTP_BAD_FRAMING;
@@ -384,29 +388,30 @@ static enum http_problem read_line(struct http_message *m, struct cursor *in, si
 
 /* ---- The request ---- */
 
-static enum http_problem read_data(struct http_message *m, struct cursor *in)
+static enum http_request_error read_body_bytes(struct http_message *m, struct cursor *in)
 {
-    size_t size = min_u64(m->left, in->left);
+    size_t size = min_u64(m->body_bytes_left, in->left);
     const char *data = (const char *)cursor_bytes(in, size);
 
     buf_put(&m->body, data, size);
-    m->left -= size;
+    m->body_bytes_left -= size;
     return parser_run(m->parser, &callbacks, data, size) ? HTTP_MALFORMED : HTTP_FINE;
 }
 
-enum http_problem message_read(struct http_message *m, struct cursor *in, uint32_t body_max)
+enum http_request_error message_read(struct http_message *m, struct cursor *in, uint32_t body_max)
 {
-    enum http_problem problem = HTTP_FINE;
+    enum http_request_error problem = HTTP_FINE;
 
-    for (size_t took = 1; !problem && took > 0 && in->left > 0 && m->part != PART_DONE;) {
+    for (size_t took = 1; !problem && took > 0 && in->left > 0 && m->parse_state != PART_DONE;) {
         size_t before = in->left;
 
-        problem = m->left ? read_data(m, in)
-                          : read_line(m, in, body_max ? HTTP_KEY_HEADERS_MAX : HTTP_HEADERS_MAX);
+        problem = m->body_bytes_left
+                      ? read_body_bytes(m, in)
+                      : read_line(m, in, body_max ? HTTP_KEY_HEADERS_MAX : HTTP_HEADERS_MAX);
         took = before - in->left;
-        m->size += took;
-        if (!problem &&
-            (m->left > body_max - m->body.size || m->size > (size_t)body_max + HTTP_FRAMING_MAX)) {
+        m->bytes_read += took;
+        if (!problem && (m->body_bytes_left > body_max - m->body.size ||
+                         m->bytes_read > (size_t)body_max + HTTP_FRAMING_MAX)) {
             problem = HTTP_TOO_LARGE;
         }
     }

@@ -11,24 +11,24 @@
 
 enum { HTTP_PARAMETERS_MAX = 10, HTTP_OUTCOMES_MAX = 12 };
 
-enum http_place { HTTP_IN_QUERY, HTTP_IN_PATH, HTTP_IN_HEADER };
-enum http_value { HTTP_STRING, HTTP_INTEGER, HTTP_FLAG };
+enum http_parameter_location { HTTP_IN_QUERY, HTTP_IN_PATH, HTTP_IN_HEADER };
+enum http_parameter_type { HTTP_STRING, HTTP_INTEGER, HTTP_FLAG };
 
 struct http_parameter {
     const char *name;
-    enum http_value type;
+    enum http_parameter_type type;
     const char *help;
-    enum http_place place; /* a parameter in the path is its last part */
+    enum http_parameter_location location; /* a parameter in the path is its last part */
     bool is_required;
 };
 
-struct http_outcome {
+struct http_response_doc {
     int status;
     /* The forms of the body, with blanks between them: names of schemas (ports/openapi/schema.h),
      * and media types other than JSON. */
-    const char *forms;
-    const char *help;  /* NULL to use the help of the port's errors with this status */
-    const char *lines; /* if the body may be a stream: the schemas of its lines */
+    const char *body_schemas;
+    const char *help;           /* NULL to use the help of the port's errors with this status */
+    const char *stream_schemas; /* if the body may be a stream: the schemas of its lines */
 };
 
 struct http_operation {
@@ -36,11 +36,11 @@ struct http_operation {
     char path[32];  /* as people read it: /v1/keys/KEY */
     const char *id; /* the name of a function in generated clients, so it never changes */
     const char *help;
-    const char *body; /* describes the request's body; NULL if it has none */
+    const char *request_body_help; /* describes the request's body; NULL if it has none */
     bool has_etag;
-    bool is_public; /* needs no credentials, although the port has users */
+    bool needs_no_auth; /* needs no credentials, although the port has users */
     struct http_parameter parameters[HTTP_PARAMETERS_MAX + 1]; /* terminated by the name NULL */
-    struct http_outcome outcomes[HTTP_OUTCOMES_MAX + 1];       /* terminated by the status 0 */
+    struct http_response_doc responses[HTTP_OUTCOMES_MAX + 1]; /* terminated by the status 0 */
 };
 
 struct http_error {

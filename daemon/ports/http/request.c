@@ -18,23 +18,23 @@ struct http_request *request_new(struct http_conn *c)
 
     r->http = h;
     r->conn = c;
-    r->headers.size = r->chunk_left = 0;
+    r->reply_headers.size = r->chunk_left = 0;
     r->is_chunked = false;
     message_begin(&r->message);
     return r;
 }
 
-void http_set_backlog(struct http_request *r, size_t size)
+void http_set_backlog_bytes(struct http_request *r, size_t size)
 {
     size = r->conn ? size : 0;
-    r->http->unsent += size - r->backlog;
-    r->backlog = size;
+    r->http->unsent_bytes += size - r->backlog_bytes;
+    r->backlog_bytes = size;
 }
 
 static void destroy(struct http_request *r)
 {
     message_done(&r->message);
-    buf_done(&r->headers);
+    buf_done(&r->reply_headers);
     mem_free(r);
 }
 
@@ -42,7 +42,7 @@ void request_free(struct http_request *r)
 {
     struct http_server *h = r->http;
 
-    http_set_backlog(r, 0);
+    http_set_backlog_bytes(r, 0);
     if (r->conn) {
         r->conn->request = NULL;
     }
@@ -72,12 +72,12 @@ struct http_conn *http_conn_of(const struct http_request *r)
     return r->conn;
 }
 
-bool http_is_gone(const struct http_request *r)
+bool http_client_is_gone(const struct http_request *r)
 {
     return !r->conn;
 }
 
-bool http_has_ended(const struct http_request *r)
+bool http_client_input_ended(const struct http_request *r)
 {
     return !r->conn || r->conn->input_ended;
 }
@@ -92,19 +92,19 @@ enum http_method http_method(const struct http_request *r)
     return r->method;
 }
 
-bool http_wants_body(const struct http_request *r)
+bool http_reply_may_have_body(const struct http_request *r)
 {
     return r->method != HTTP_HEAD && r->method != HTTP_OPTIONS;
 }
 
 const char *http_path(const struct http_request *r)
 {
-    return (const char *)r->message.head.data + r->message.path;
+    return (const char *)r->message.head.data + r->message.path_offset;
 }
 
 const char *http_query(const struct http_request *r)
 {
-    return (const char *)r->message.head.data + r->message.query;
+    return (const char *)r->message.head.data + r->message.query_offset;
 }
 
 const char *http_header(const struct http_request *r, const char *name)
@@ -128,7 +128,7 @@ struct buf *http_body(struct http_request *r)
     return &r->message.body;
 }
 
-void http_forget_body(struct http_request *r)
+void http_free_request_body(struct http_request *r)
 {
     if (r->message.body.capacity > KEPT_MAX) {
         buf_done(&r->message.body);
@@ -196,7 +196,7 @@ bool http_is_from_browser(const struct http_request *r, bool by_name)
            (agent && strncmp(agent, "Mozilla/", strlen("Mozilla/")) == 0);
 }
 
-bool http_accepts(const struct http_request *r, const char *type)
+bool http_accepts_media_type(const struct http_request *r, const char *type)
 {
     const char *accept = http_header(r, "Accept");
     size_t size = strlen(type);

@@ -23,26 +23,26 @@ static_assert((LISTENER_SOCKETS_MAX + 1) * HTTP_LISTEN_MAX <= LISTENER_FDS_MAX,
 
 /* ---- Listening ---- */
 
-static bool accepted(void *http, int fd, const struct sockaddr *from)
+static bool on_socket_accepted(void *http, int fd, const struct sockaddr *from)
 {
     struct http_server *h = http;
 
-    if (from->sa_family != AF_UNIX && h->config.screen.client) {
-        h->config.screen.client(h->config.screen.arg, fd);
+    if (from->sa_family != AF_UNIX && h->config.client_filter.check_client) {
+        h->config.client_filter.check_client(h->config.client_filter.arg, fd);
     } else {
-        (void)traffic_open(h, fd, from->sa_family != AF_UNIX);
+        (void)traffic_new_connection(h, fd, from->sa_family != AF_UNIX);
     }
     return true;
 }
 
 void http_server_accept(struct http_server *h, int fd, bool is_allowed)
 {
-    traffic_open(h, fd, true)->is_denied = !is_allowed;
+    traffic_new_connection(h, fd, true)->is_client_denied = !is_allowed;
 }
 
-static int take_socket(struct http_server *h, const char *address, int fd)
+static int add_listening_socket(struct http_server *h, const char *address, int fd)
 {
-    int code = listener_add(h->listener, fd);
+    int code = listener_add_socket(h->listener, fd);
 
     if (code) {
         log_error("http", "cannot listen", LOG_STR("address", address), LOG_ERR(code));
@@ -52,14 +52,14 @@ static int take_socket(struct http_server *h, const char *address, int fd)
 
 static int listen_on(struct http_server *h, const char *address, uint32_t position)
 {
-    struct unix_socket_config local = h->config.listen.file;
+    struct unix_socket_config local = h->config.listen.unix_socket;
     int fds[LISTENER_SOCKETS_MAX];
     struct host_port where;
     int code, count;
 
     if (strncmp(address, UNIX_PREFIX, strlen(UNIX_PREFIX)) == 0) {
         local.path = address + strlen(UNIX_PREFIX);
-        code = unix_socket_bind(&local, &h->files[position], &fds[0]);
+        code = unix_socket_bind(&local, &h->unix_socket_files[position], &fds[0]);
         count = code == 0;
     } else {
         rd_assert(units_parse_host_port(address, &where) == 0); /* the configuration was checked */
@@ -67,7 +67,7 @@ static int listen_on(struct http_server *h, const char *address, uint32_t positi
         code = count < 0 ? count : 0;
     }
     for (int i = 0; i < count; i++) {
-        int refused = take_socket(h, address, fds[i]);
+        int refused = add_listening_socket(h, address, fds[i]);
         code = code ? code : refused;
     }
     return code;
@@ -80,11 +80,11 @@ static int listen_on_all(struct http_server *h, const struct http_listen *listen
     for (uint32_t i = 0; i < listen->count && code == 0; i++) {
         code = listen_on(h, listen->addresses[i], i);
     }
-    h->own_sockets = h->listener->count;
+    h->self_bound_count = h->listener->count;
     for (uint32_t i = 0; i < listen->fds_count && code == 0; i++) {
-        (void)evutil_make_socket_nonblocking(listen->fds[i]);
-        (void)socket_tune(listen->fds[i], SILENCE_MS); /* fails for a Unix socket */
-        code = take_socket(h, "inherited socket", listen->fds[i]);
+        (void)evutil_make_socket_nonblocking(listen->inherited_fds[i]);
+        (void)socket_tune(listen->inherited_fds[i], SILENCE_MS); /* fails for a Unix socket */
+        code = add_listening_socket(h, "inherited socket", listen->inherited_fds[i]);
     }
     return code;
 }
@@ -100,25 +100,25 @@ bool http_server_is_local(const struct http_server *h)
 /* Refuses and closes a connection at once, because its memory or its slot is needed. A client
  * within a request gets the reason, unless it is still sending and fails at the reset before it
  * reads. */
-static void turn_away(struct http_conn *c, enum http_problem why)
+static void refuse_and_close(struct http_conn *c, enum http_request_error why)
 {
     intake_refuse(c, why);
     http_conn_close(c);
 }
 
-static bool hogs_memory(struct http_conn *c)
+static bool is_slow_reader_to_drop(struct http_conn *c)
 {
-    if (!c->behind_since && http_conn_unsent(c) >= HTTP_UNREAD_MAX) {
-        c->behind_since = c->http->now;
+    if (!c->slow_reader_since && http_conn_unsent_bytes(c) >= HTTP_UNREAD_MAX) {
+        c->slow_reader_since = c->http->now;
     }
-    return c->behind_since && c->http->now >= c->behind_since + HTTP_CROWDED_MS &&
+    return c->slow_reader_since && c->http->now >= c->slow_reader_since + HTTP_CROWDED_MS &&
            http_server_output_is_full(c->http);
 }
 
 /* Returns true if the server is waiting for this client to send, read or close. */
 static bool waits_for_client(const struct http_conn *c)
 {
-    return c->phase == CONN_STREAMS || c->phase == CONN_HTTP2 ? http_conn_unsent(c) > 0
+    return c->phase == CONN_STREAMS || c->phase == CONN_HTTP2 ? http_conn_unsent_bytes(c) > 0
                                                               : c->phase != CONN_AWAITS_ANSWER;
 }
 
@@ -126,12 +126,12 @@ static bool waits_for_client(const struct http_conn *c)
  * client may never do that. */
 static bool only_awaits_close(const struct http_conn *c)
 {
-    return c->phase == CONN_DISCARDS && http_conn_unsent(c) == 0;
+    return c->phase == CONN_DISCARDS && http_conn_unsent_bytes(c) == 0;
 }
 
 /* Returns the connection's current timeout in ms. While the server drains, a client gets only a
  * moment to complete its request or to read its answer. */
-static mono_ms timeout_of(const struct http_conn *c)
+static mono_ms current_timeout_ms(const struct http_conn *c)
 {
     if (!c->http->is_draining) {
         return c->timeout_ms;
@@ -139,45 +139,46 @@ static mono_ms timeout_of(const struct http_conn *c)
     if (c->phase != CONN_READS_REQUEST) {
         return only_awaits_close(c) ? HTTP_SWEEP_MS : HTTP_CROWDED_MS;
     }
-    return c->is_used && !c->request ? 0 : HTTP_SWEEP_MS;
+    return c->has_had_request && !c->request ? 0 : HTTP_SWEEP_MS;
 }
 
 /* Closes the connections that have timed out, or leave too much unread while memory is short. A
  * connection without a time limit is not checked again until it is used. */
-static void sweep_run(struct http_server *h)
+static void close_timed_out_conns(struct http_server *h)
 {
-    for (struct http_conn *c = TAILQ_FIRST(&h->timed), *next; c; c = next) {
-        next = TAILQ_NEXT(c, timed);
-        c->since = c->since ? c->since : h->now;
-        if ((waits_for_client(c) && h->now >= c->since + timeout_of(c)) || hogs_memory(c)) {
-            h->cut_off += c->phase != CONN_READS_REQUEST && !only_awaits_close(c);
-            turn_away(c, h->is_draining ? HTTP_STOPPING : HTTP_TOO_SLOW);
+    for (struct http_conn *c = TAILQ_FIRST(&h->timeout_conns), *next; c; c = next) {
+        next = TAILQ_NEXT(c, timeout_link);
+        c->timeout_start = c->timeout_start ? c->timeout_start : h->now;
+        if ((waits_for_client(c) && h->now >= c->timeout_start + current_timeout_ms(c)) ||
+            is_slow_reader_to_drop(c)) {
+            h->slow_readers_dropped += c->phase != CONN_READS_REQUEST && !only_awaits_close(c);
+            refuse_and_close(c, h->is_draining ? HTTP_STOPPING : HTTP_TOO_SLOW);
         } else {
-            http_conn_set_timed(c, c->is_ready ||
-                                       (waits_for_client(c) && timeout_of(c) != UINT32_MAX));
+            http_conn_set_timeout_check(
+                c, c->needs_flush || (waits_for_client(c) && current_timeout_ms(c) != UINT32_MAX));
         }
     }
-    h->sweep_at = TAILQ_EMPTY(&h->timed) ? UINT64_MAX : h->now + HTTP_SWEEP_MS;
+    h->next_sweep_at = TAILQ_EMPTY(&h->timeout_conns) ? UINT64_MAX : h->now + HTTP_SWEEP_MS;
 }
 
 bool http_server_is_full(const struct http_server *h)
 {
-    return h->was_full || h->conns_count > h->config.connections_max;
+    return h->hit_connection_limit || h->conns_count > h->config.connections_max;
 }
 
 bool http_server_lacks_memory(const struct http_server *h)
 {
-    return h->received > HTTP_MEMORY_MAX || http_server_output_is_full(h);
+    return h->request_bytes > HTTP_MEMORY_MAX || http_server_output_is_full(h);
 }
 
-void http_server_set_limit(struct http_server *h, uint32_t connections_max)
+void http_server_set_max_conns(struct http_server *h, uint32_t connections_max)
 {
     h->config.connections_max = connections_max;
 }
 
-void http_server_expect_clients(struct http_server *h, bool expects)
+void http_server_expect_failover(struct http_server *h, bool expects)
 {
-    h->expects_clients = expects;
+    h->expects_failover_clients = expects;
 }
 
 /* ---- Opening, closing, and the turn ---- */
@@ -191,16 +192,16 @@ int http_server_open(struct event_base *base, const struct http_server_config *c
 
     h->base = base;
     h->config = *config;
-    h->listener = listener_open(base, &kind, accepted, h);
-    h->sweep_at = UINT64_MAX;
+    h->listener = listener_open(base, &kind, on_socket_accepted, h);
+    h->next_sweep_at = UINT64_MAX;
     TAILQ_INIT(&h->conns);
-    TAILQ_INIT(&h->ready);
-    TAILQ_INIT(&h->timed);
+    TAILQ_INIT(&h->flush_queue);
+    TAILQ_INIT(&h->timeout_conns);
     TAILQ_INIT(&h->evictable.conns);
-    TAILQ_INIT(&h->overflow.conns);
+    TAILQ_INIT(&h->overflow_conns.conns);
     TAILQ_INIT(&h->overflow_sessions.conns);
     if (config->tls) {
-        h->tunnels = tunnels_new(base, config->tls, PLAIN_ANSWER, config->http2 != NULL);
+        h->tls_tunnels = tunnels_new(base, config->tls, PLAIN_ANSWER, config->http2 != NULL);
     }
     int code = listen_on_all(h, &config->listen);
     if (code) {
@@ -208,7 +209,7 @@ int http_server_open(struct event_base *base, const struct http_server_config *c
         return code;
     }
     if (config->tls || !http_server_is_local(h)) {
-        h->config.host_names = NULL;
+        h->config.accepted_host_names = NULL;
     }
     listener_start(h->listener);
     *out = h;
@@ -222,12 +223,12 @@ void http_server_close(struct http_server *h)
     }
     listener_free(h->listener);
     for (size_t i = 0; i < HTTP_LISTEN_MAX; i++) {
-        unix_socket_remove(&h->files[i]);
+        unix_socket_remove(&h->unix_socket_files[i]);
     }
     while (!TAILQ_EMPTY(&h->conns)) {
         http_conn_close(TAILQ_FIRST(&h->conns));
     }
-    tunnels_free(h->tunnels);
+    tunnels_free(h->tls_tunnels);
     requests_free_spare(h);
     while (h->spare_bufs_count > 0) {
         buf_done(&h->spare_bufs[--h->spare_bufs_count]);
@@ -237,8 +238,8 @@ void http_server_close(struct http_server *h)
 
 void http_server_set_tls(struct http_server *h, struct tls_context *tls)
 {
-    if (h->tunnels) {
-        tunnels_set_tls(h->tunnels, tls);
+    if (h->tls_tunnels) {
+        tunnels_set_tls(h->tls_tunnels, tls);
     }
 }
 
@@ -250,10 +251,10 @@ void http_server_drain(struct http_server *h)
 {
     h->is_draining = true;
     for (struct http_conn *c = TAILQ_FIRST(&h->conns); c; c = TAILQ_NEXT(c, link)) {
-        http_conn_set_timed(c, true);
+        http_conn_set_timeout_check(c, true);
     }
-    listener_hold(h->listener, true);
-    for (int i = 0; i < h->own_sockets; i++) {
+    listener_set_paused(h->listener, true);
+    for (int i = 0; i < h->self_bound_count; i++) {
         listener_accept(h->listener, h->listener->fds[i], BACKLOG + 1);
         (void)shutdown(h->listener->fds[i], SHUT_RD);
     }
@@ -263,7 +264,7 @@ void http_server_drain(struct http_server *h)
  * of the process would reset, destroying the end of their answers. */
 bool http_server_is_drained(const struct http_server *h)
 {
-    return h->conns_count == 0 && tunnels_stats(h->tunnels).leaving == 0;
+    return h->conns_count == 0 && tunnels_stats(h->tls_tunnels).lingering_count == 0;
 }
 
 void http_server_turn(struct http_server *h, mono_ms now)
@@ -271,40 +272,41 @@ void http_server_turn(struct http_server *h, mono_ms now)
     struct http_conn *surplus;
 
     h->now = now;
-    h->was_full = false;
-    h->turns_needed -= h->turns_needed > 0;
-    h->turn_bytes = 0;
+    h->hit_connection_limit = false;
+    h->transfer_turns_left -= h->transfer_turns_left > 0;
+    h->bytes_read_in_turn = 0;
     http_server_flush(h);
-    if (h->sweep_at == UINT64_MAX || now >= h->sweep_at || h->is_draining) {
-        sweep_run(h);
+    if (h->next_sweep_at == UINT64_MAX || now >= h->next_sweep_at || h->is_draining) {
+        close_timed_out_conns(h);
     }
-    while ((surplus = admission_find_surplus(h)) != NULL) {
-        turn_away(surplus, HTTP_NO_ROOM);
+    while ((surplus = admission_find_conn_to_evict(h)) != NULL) {
+        refuse_and_close(surplus, HTTP_NO_ROOM);
     }
-    if (h->tunnels) { /* after the answers, because handshakes take time */
-        tunnels_turn(h->tunnels);
+    if (h->tls_tunnels) { /* after the answers, because handshakes take time */
+        tunnels_step_handshakes(h->tls_tunnels);
         http_server_flush(h);
     }
 }
 
-bool http_server_needs_turns(const struct http_server *h)
+bool http_server_has_big_transfer(const struct http_server *h)
 {
-    return h->turns_needed > 0;
+    return h->transfer_turns_left > 0;
 }
 
 mono_ms http_server_due(const struct http_server *h)
 {
-    bool has_work = h->ready_count > 0 || (h->tunnels && tunnels_has_work(h->tunnels));
-    mono_ms latest = TAILQ_EMPTY(&h->timed) ? UINT64_MAX : h->now + HTTP_SWEEP_MS;
+    bool has_work =
+        h->flush_queue_count > 0 || (h->tls_tunnels && tunnels_has_work(h->tls_tunnels));
+    mono_ms latest = TAILQ_EMPTY(&h->timeout_conns) ? UINT64_MAX : h->now + HTTP_SWEEP_MS;
 
-    return has_work ? h->now : mono_earlier(h->sweep_at, latest);
+    return has_work ? h->now : mono_earlier(h->next_sweep_at, latest);
 }
 
 void http_server_stats(const struct http_server *h, struct http_stats *out)
 {
-    *out = (struct http_stats){.requests = h->requests,
-                               .refused = h->refused,
-                               .cut_off = h->cut_off,
-                               .refused_tls = tunnels_stats(h->tunnels).refused,
+    *out = (struct http_stats){.requests = h->request_count,
+                               .refused = h->refused_count,
+                               .slow_readers_dropped = h->slow_readers_dropped,
+                               .refused_tls = tunnels_stats(h->tls_tunnels).refused,
                                .connections = h->conns_count};
 }

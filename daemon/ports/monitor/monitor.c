@@ -16,12 +16,12 @@ static void *on_request(void *monitor, struct http_request *request)
     return call;
 }
 
-static void on_gone(void *owner)
+static void on_client_gone(void *owner)
 {
     struct monitor_call *call = owner;
 
-    if (call->is_watcher || call->is_viewer) {
-        monitor_call_gone(call);
+    if (call->is_watcher || call->streams_overview) {
+        monitor_set_client_gone(call);
     }
 }
 
@@ -31,25 +31,25 @@ int monitor_open(struct event_base *base, const struct monitor_config *config,
     struct monitor *m = mem_zalloc(sizeof *m);
     struct http_server_config server = {
         .listen = {.count = config->listen_count,
-                   .file = {.option = "[http] listen", .mode = SOCKET_MODE}},
+                   .unix_socket = {.option = "[http] listen", .mode = SOCKET_MODE}},
         .connections_max = config->watchers_max + MONITOR_CONNECTIONS_SPARE,
         .idle_ms = MONITOR_IDLE_MS,
         .tls = config->tls,
-        .host_names = config->host_names,
-        .user = m,
+        .accepted_host_names = config->accepted_host_names,
+        .callback_arg = m,
         .on_request = on_request,
-        .on_gone = on_gone,
+        .on_client_gone = on_client_gone,
         .put_refusal = monitor_put_refusal};
 
     memcpy(server.listen.addresses, config->listen, sizeof config->listen);
     m->ops = *ops;
     m->config = *config;
-    m->beat_at = UINT64_MAX;
+    m->next_heartbeat_at = UINT64_MAX;
     TAILQ_INIT(&m->new_calls);
-    TAILQ_INIT(&m->pending);
-    TAILQ_INIT(&m->waiting);
+    TAILQ_INIT(&m->deferred_calls);
+    TAILQ_INIT(&m->long_polls);
     TAILQ_INIT(&m->streams);
-    TAILQ_INIT(&m->viewers.calls);
+    TAILQ_INIT(&m->overview_streams.calls);
     int code = http_server_open(base, &server, &m->server);
     if (code) {
         mem_free(m);
@@ -59,13 +59,13 @@ int monitor_open(struct event_base *base, const struct monitor_config *config,
     return 0;
 }
 
-static void cut_all(struct monitor_calls *calls)
+static void abort_all_calls(struct monitor_calls *calls)
 {
     struct monitor_call *call;
 
     while ((call = TAILQ_FIRST(calls)) != NULL) {
         TAILQ_REMOVE(calls, call, link);
-        monitor_reply_cut(call);
+        monitor_abort_call(call);
     }
 }
 
@@ -74,13 +74,13 @@ void monitor_close(struct monitor *m)
     if (!m) {
         return;
     }
-    cut_all(&m->new_calls);
-    cut_all(&m->pending);
-    cut_all(&m->waiting);
-    cut_all(&m->streams);
-    cut_all(&m->viewers.calls);
+    abort_all_calls(&m->new_calls);
+    abort_all_calls(&m->deferred_calls);
+    abort_all_calls(&m->long_polls);
+    abort_all_calls(&m->streams);
+    abort_all_calls(&m->overview_streams.calls);
     http_server_close(m->server);
-    buf_done(&m->body);
+    buf_done(&m->reply_body);
     mem_free(m);
 }
 
@@ -89,28 +89,28 @@ void monitor_set_tls(struct monitor *m, struct tls_context *tls)
     http_server_set_tls(m->server, tls);
 }
 
-static void answer_fresh(struct monitor *m)
+static void answer_new_requests(struct monitor *m)
 {
     struct monitor_call *call = TAILQ_FIRST(&m->new_calls);
 
     if (!call) {
         return;
     }
-    m->ops.state(m->ops.server, &m->state);
+    m->ops.get_leader_state(m->ops.server, &m->leader_state);
     for (int i = 0; i < MONITOR_ANSWERS_MAX && (call = TAILQ_FIRST(&m->new_calls)) != NULL; i++) {
         TAILQ_REMOVE(&m->new_calls, call, link);
-        monitor_routes_run(call);
+        monitor_route_request(call);
     }
 }
 
 void monitor_turn(struct monitor *m, mono_ms now)
 {
     m->now = now;
-    answer_fresh(m);
+    answer_new_requests(m);
     http_server_turn(m->server, now);
     monitor_watchers_turn(m);
     http_server_flush(m->server);
-    monitor_watchers_reap(m);
+    monitor_free_gone_watchers(m);
 }
 
 mono_ms monitor_due(const struct monitor *m)
@@ -121,13 +121,13 @@ mono_ms monitor_due(const struct monitor *m)
 
 bool monitor_has_watchers(const struct monitor *m)
 {
-    return m->watchers > 0;
+    return m->watcher_count > 0;
 }
 
 void monitor_stats_get(const struct monitor *m, struct http_stats *out)
 {
     http_server_stats(m->server, out);
-    out->refused += m->refused;
-    out->cut_off += m->cut_off;
-    out->watchers = m->watchers;
+    out->refused += m->refused_count;
+    out->slow_readers_dropped += m->slow_readers_dropped;
+    out->watchers = m->watcher_count;
 }

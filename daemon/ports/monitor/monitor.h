@@ -45,10 +45,10 @@ static inline uint64_t monitor_etag(uint32_t leader, uint16_t member, uint16_t o
            (uint64_t)member << MONITOR_ETAG_MEMBER_SHIFT | own_state;
 }
 
-struct monitor_state { /* what this node knows of the leader now */
-    uint64_t etag;     /* of monitor_etag(); changes when anything but times changes */
-    bool is_known;     /* a leader is known */
-    bool is_leader;    /* this node may claim to lead */
+struct monitor_state {    /* what this node knows of the leader now */
+    uint64_t etag;        /* of monitor_etag(); changes when anything but times changes */
+    bool is_leader_known; /* a leader is known */
+    bool is_leader;       /* this node may claim to lead */
     bool is_follower;
     bool is_ready;
 };
@@ -57,9 +57,9 @@ struct monitor_state { /* what this node knows of the leader now */
  * output is sent to a client, so a claim to lead in it counts from then on. */
 struct monitor_ops {
     void *server;
-    void (*state)(void *server, struct monitor_state *out);
-    void (*put_leader)(void *server, struct buf *out);              /* the body of /v1/leader */
-    void (*put_ready)(void *server, bool verbose, struct buf *out); /* lines of text */
+    void (*get_leader_state)(void *server, struct monitor_state *out);
+    void (*put_leader)(void *server, struct buf *out);                  /* the body of /v1/leader */
+    void (*put_readiness)(void *server, bool verbose, struct buf *out); /* lines of text */
     /* Appends one line that says what this node is. With `claim`, the line includes its claim to
      * lead, if it has one. */
     void (*put_health)(void *server, bool claim, struct buf *out);
@@ -70,13 +70,13 @@ struct monitor_ops {
     bool (*put_lock_history)(void *server, struct cursor name, struct buf *out);
     uint64_t (*overview_hash)(void *server); /* a hash of leader, verdict, links and locks */
     /* Registers a sidecar that has announced itself. `name` is a valid name, or NULL. Returns NULL
-     * if there are too many names. Otherwise end_sidecar() gets the result when the stream ends,
-     * which may be in monitor_close(). */
+     * if there are too many names. Otherwise unregister_sidecar() gets the result when the stream
+     * ends, which may be in monitor_close(). */
     void *(*begin_sidecar)(void *server, const char *name);
     void (*end_sidecar)(void *server, void *sidecar);
     /* These two must call monitor_answer() once, now or later. */
-    void (*status)(void *server, struct monitor_call *call);
-    void (*members)(void *server, struct monitor_call *call);
+    void (*answer_status)(void *server, struct monitor_call *call);
+    void (*answer_members)(void *server, struct monitor_call *call);
     void (*check_lock)(void *server, struct monitor_call *call); /* calls monitor_answer_lock() */
 };
 
@@ -84,10 +84,10 @@ struct monitor_config {
     uint32_t listen_count;
     const char *listen[HTTP_LISTEN_MAX]; /* "host:port" or "unix:/path" */
     uint32_t watchers_max;
-    uint32_t beat_ms;             /* between two heartbeats on a stream */
-    struct tls_context *tls;      /* for HTTPS on TCP; NULL for plain HTTP. Reference-counted */
-    const struct buf *host_names; /* as in http_server_config */
-    struct cursor document;       /* the answer to /v1/openapi.json; borrowed */
+    uint32_t heartbeat_ms;   /* between two heartbeats on a stream */
+    struct tls_context *tls; /* for HTTPS on TCP; NULL for plain HTTP. Reference-counted */
+    const struct buf *accepted_host_names; /* as in http_server_config */
+    struct cursor openapi_json;            /* the answer to /v1/openapi.json; borrowed */
 };
 
 /* Opens the [http] port, or no socket if listen_count is 0. Returns 0, or -RD_ENO_ADDRESS or

@@ -10,22 +10,22 @@
 
 enum { ETAG_DIGITS = 16 };
 
-enum client_state { /* a list of etags counts as its highest entry */
-                    CLIENT_UNSTATED,
-                    CLIENT_MALFORMED,
-                    CLIENT_OUTDATED,
-                    CLIENT_CURRENT,
+enum client_etag_status { /* a list of etags counts as its highest entry */
+                          CLIENT_UNSTATED,
+                          CLIENT_MALFORMED,
+                          CLIENT_OUTDATED,
+                          CLIENT_CURRENT,
 };
 
 struct poll_request {
-    enum client_state state;
+    enum client_etag_status etag_status;
     uint64_t wait_ms;
 };
 
 /* Returns true if the client's etag `given` shows that it already has the current state. For an
  * etag from this member, all parts are compared, so that its clients learn when it stops leading.
  * For an etag from another member, only the part about the leader is. */
-static bool is_current(uint64_t given, uint64_t own)
+static bool is_etag_current(uint64_t given, uint64_t own)
 {
     const uint64_t difference = given ^ own;
     const bool is_of_other_member = difference >> MONITOR_ETAG_MEMBER_SHIFT;
@@ -33,14 +33,15 @@ static bool is_current(uint64_t given, uint64_t own)
     return is_of_other_member ? !(difference >> MONITOR_ETAG_LEADER_SHIFT) : !difference;
 }
 
-static bool is_word(const char *text, size_t size, const char *word)
+static bool text_equals(const char *text, size_t size, const char *word)
 {
     return size == strlen(word) && memcmp(text, word, size) == 0;
 }
 
 /* Evaluates one etag. It may be W/"b24f..." (proxies that compress change it to this), "b24f..." or
- * only the digits, with blanks around it. A script that has no etag yet sends nothing, or jq's `null`. */
-static enum client_state state_by_etag(const char *text, size_t size, uint64_t own)
+ * only the digits, with blanks around it. A script that has no etag yet sends nothing, or jq's
+ * `null`. */
+static enum client_etag_status classify_etag(const char *text, size_t size, uint64_t own)
 {
     static const char *const openings[] = {"", "\"", "W/\""};
 
@@ -55,33 +56,33 @@ static enum client_state state_by_etag(const char *text, size_t size, uint64_t o
         if (size == at + ETAG_DIGITS + is_quoted && strncasecmp(text, openings[i], at) == 0 &&
             strspn(text + at, "0123456789abcdefABCDEF") == ETAG_DIGITS &&
             (!is_quoted || text[size - 1] == '"')) {
-            return is_current(strtoull(text + at, NULL, 16), own) ? CLIENT_CURRENT
-                                                                  : CLIENT_OUTDATED;
+            return is_etag_current(strtoull(text + at, NULL, 16), own) ? CLIENT_CURRENT
+                                                                       : CLIENT_OUTDATED;
         }
     }
-    if (is_word(text, size, "*")) {
+    if (text_equals(text, size, "*")) {
         return CLIENT_CURRENT;
     }
-    return size == 0 || is_word(text, size, "null") ? CLIENT_OUTDATED : CLIENT_MALFORMED;
+    return size == 0 || text_equals(text, size, "null") ? CLIENT_OUTDATED : CLIENT_MALFORMED;
 }
 
 /* Evaluates a comma-separated list of etags, as in If-None-Match, against this member's etag `own`.
  * The best match counts. */
-static enum client_state state_by_etags(const char *tags, uint64_t own)
+static enum client_etag_status classify_etag_list(const char *tags, uint64_t own)
 {
-    enum client_state state = CLIENT_MALFORMED;
+    enum client_etag_status state = CLIENT_MALFORMED;
 
     do {
         const size_t size = strcspn(tags, ",");
 
-        state = max_u32(state, state_by_etag(tags, size, own));
+        state = max_u32(state, classify_etag(tags, size, own));
         tags += size;
     } while (*tags++);
     return state;
 }
 
 /* Appends the name of a parameter for a message. The client chose it, so it may be any bytes. */
-static void put_name(const struct buf *name, struct buf *out)
+static void put_printable_name(const struct buf *name, struct buf *out)
 {
     for (size_t i = 0; i < min_u64(name->size, 64); i++) {
         buf_put_u8(out, name->data[i] >= ' ' && name->data[i] <= '~' ? name->data[i] : '?');
@@ -94,7 +95,7 @@ static struct poll_request read_request(const struct monitor_call *call, uint64_
 {
     const char *tags = http_header(call->request, "If-None-Match");
     const char *rest = http_query(call->request);
-    struct poll_request r = {.state = tags ? state_by_etags(tags, own) : CLIENT_UNSTATED};
+    struct poll_request r = {.etag_status = tags ? classify_etag_list(tags, own) : CLIENT_UNSTATED};
     struct buf name = BUF_INIT, value = BUF_INIT;
 
     for (const char *pair = rest; !mistake->size && http_query_next(&rest, &name, &value);
@@ -102,9 +103,9 @@ static struct poll_request read_request(const struct monitor_call *call, uint64_
         if (name.size == 0 || !memchr(pair, '=', (size_t)(rest - pair))) {
             buf_put_str(mistake, "the query is invalid: write name=value, with & between them");
         } else if (strcasecmp(buf_str(&name), "after") == 0) {
-            r.state = state_by_etags(buf_str(&value), own);
+            r.etag_status = classify_etag_list(buf_str(&value), own);
         } else if (strcasecmp(buf_str(&name), "wait") != 0) {
-            put_name(&name, mistake);
+            put_printable_name(&name, mistake);
             buf_put_str(
                 mistake,
                 ": there is no such parameter. To wait for a change, write ?wait=30s&after=ETAG");
@@ -119,28 +120,28 @@ static struct poll_request read_request(const struct monitor_call *call, uint64_
     return r;
 }
 
-void monitor_poll_run(struct monitor *m, struct monitor_call *call)
+void monitor_run_leader_poll(struct monitor *m, struct monitor_call *call)
 {
     struct buf mistake = BUF_INIT;
-    const struct poll_request r = read_request(call, m->state.etag, &mistake);
+    const struct poll_request r = read_request(call, m->leader_state.etag, &mistake);
 
     if (mistake.size) {
         monitor_reply_error(call, 400, -RD_EINVALID, buf_str(&mistake));
-    } else if (r.wait_ms && r.state == CLIENT_UNSTATED) {
+    } else if (r.wait_ms && r.etag_status == CLIENT_UNSTATED) {
         monitor_reply_error(call, 400, -RD_EINVALID,
                             "wait: it has no effect without after. Add after=ETAG with the etag of "
                             "the last answer, or an empty after= in the first request");
-    } else if (r.wait_ms && r.state == CLIENT_MALFORMED) {
+    } else if (r.wait_ms && r.etag_status == CLIENT_MALFORMED) {
         monitor_reply_error(
             call, 400, -RD_EINVALID,
             "after or If-None-Match: this is not an etag. Send the 16 hexadecimal digits "
             "of the field etag in the last answer");
-    } else if (r.state != CLIENT_CURRENT) {
+    } else if (r.etag_status != CLIENT_CURRENT) {
         monitor_reply_leader(call);
     } else if (r.wait_ms == 0) {
         monitor_reply_unchanged(call);
     } else {
-        monitor_watchers_wait(m, call, r.wait_ms);
+        monitor_begin_long_poll(m, call, r.wait_ms);
     }
     buf_done(&mistake);
 }

@@ -12,11 +12,11 @@
 
 struct monitor_route {
     const char *path;
-    void (*run)(struct monitor *m, struct monitor_call *call); /* `m->body` is empty */
+    void (*run)(struct monitor *m, struct monitor_call *call); /* `m->reply_body` is empty */
 
     /* The remaining fields are only documentation, as in struct http_operation. */
-    const char *id, *help;
-    const struct http_outcome *outcomes;
+    const char *operation_id, *help;
+    const struct http_response_doc *responses;
     const struct http_parameter *parameters; /* may be NULL */
 };
 
@@ -24,7 +24,7 @@ struct monitor_route {
 
 /* Returns true if the query has the parameter `flag`, unless its value means no. Generated clients
  * write `verbose=false`. */
-static bool has_flag(const struct monitor_call *call, const char *flag)
+static bool has_query_flag(const struct monitor_call *call, const char *flag)
 {
     const char *rest = http_query(call->request);
     struct buf name = BUF_INIT, value = BUF_INIT;
@@ -39,7 +39,7 @@ static bool has_flag(const struct monitor_call *call, const char *flag)
     return is_set;
 }
 
-static void put_paths(struct buf *out)
+static void put_path_list(struct buf *out)
 {
     struct http_operation operation;
 
@@ -53,85 +53,86 @@ static void put_paths(struct buf *out)
 static void run_index(struct monitor *m, struct monitor_call *call)
 {
     http_put_header(call->request, "Vary", "Accept");
-    if (http_accepts(call->request, "text/html")) {
-        buf_put_str(&m->body, (const char *)monitor_page);
+    if (http_accepts_media_type(call->request, "text/html")) {
+        buf_put_str(&m->reply_body, (const char *)monitor_page);
         http_put_header(call->request, "Content-Security-Policy", monitor_page_policy);
         http_put_header(call->request, "X-Content-Type-Options", "nosniff");
-        monitor_reply(call, 200, TYPE_HTML, &m->body);
+        monitor_reply(call, 200, TYPE_HTML, &m->reply_body);
         return;
     }
-    buf_put_str(&m->body, "raftd is running. Its paths:\n\n");
-    put_paths(&m->body);
-    monitor_reply(call, 200, HTTP_TYPE_TEXT, &m->body);
+    buf_put_str(&m->reply_body, "raftd is running. Its paths:\n\n");
+    put_path_list(&m->reply_body);
+    monitor_reply(call, 200, HTTP_TYPE_TEXT, &m->reply_body);
 }
 
 static void run_livez(struct monitor *m, struct monitor_call *call)
 {
-    buf_put_str(&m->body, "ok\n");
-    monitor_reply(call, 200, HTTP_TYPE_TEXT, &m->body);
+    buf_put_str(&m->reply_body, "ok\n");
+    monitor_reply(call, 200, HTTP_TYPE_TEXT, &m->reply_body);
 }
 
 static void run_readyz(struct monitor *m, struct monitor_call *call)
 {
-    m->ops.put_ready(m->ops.server, has_flag(call, "verbose"), &m->body);
-    monitor_reply(call, m->state.is_ready ? 200 : 503, HTTP_TYPE_TEXT, &m->body);
+    m->ops.put_readiness(m->ops.server, has_query_flag(call, "verbose"), &m->reply_body);
+    monitor_reply(call, m->leader_state.is_ready ? 200 : 503, HTTP_TYPE_TEXT, &m->reply_body);
 }
 
 static void run_health_leader(struct monitor *m, struct monitor_call *call)
 {
-    m->ops.put_health(m->ops.server, m->state.is_leader, &m->body);
-    monitor_reply(call, m->state.is_leader ? 200 : 503, HTTP_TYPE_TEXT, &m->body);
+    m->ops.put_health(m->ops.server, m->leader_state.is_leader, &m->reply_body);
+    monitor_reply(call, m->leader_state.is_leader ? 200 : 503, HTTP_TYPE_TEXT, &m->reply_body);
 }
 
 static void run_health_follower(struct monitor *m, struct monitor_call *call)
 {
-    m->ops.put_health(m->ops.server, false, &m->body);
-    monitor_reply(call, m->state.is_follower && m->state.is_ready ? 200 : 503, HTTP_TYPE_TEXT,
-                  &m->body);
+    m->ops.put_health(m->ops.server, false, &m->reply_body);
+    monitor_reply(call, m->leader_state.is_follower && m->leader_state.is_ready ? 200 : 503,
+                  HTTP_TYPE_TEXT, &m->reply_body);
 }
 
 static void run_health_lock(struct monitor *m, struct monitor_call *call)
 {
     const char *rest = http_path(call->request) + strlen(LOCK_PATH);
 
-    http_unescape(rest + (*rest == '/'), &m->body);
-    if (m->body.size == 0 || m->body.size > MONITOR_NAME_MAX || http_has_fragment(call->request)) {
+    http_unescape(rest + (*rest == '/'), &m->reply_body);
+    if (m->reply_body.size == 0 || m->reply_body.size > MONITOR_NAME_MAX ||
+        http_has_fragment(call->request)) {
         monitor_reply_error(call, 400, -RD_EINVALID,
                             "write " LOCK_PATH "/NAME: the name of a lock has 1 to 463 bytes, with "
                             "%23 for # and %3F for ?");
-    } else if (m->checks == MONITOR_CHECKS_MAX) {
-        m->refused++;
-        m->body.size = 0;
-        buf_printf(&m->body, "%d checks of locks wait on this node, the limit\n",
+    } else if (m->lock_check_count == MONITOR_CHECKS_MAX) {
+        m->refused_count++;
+        m->reply_body.size = 0;
+        buf_printf(&m->reply_body, "%d checks of locks wait on this node, the limit\n",
                    MONITOR_CHECKS_MAX);
-        monitor_reply(call, 503, HTTP_TYPE_TEXT, &m->body);
+        monitor_reply(call, 503, HTTP_TYPE_TEXT, &m->reply_body);
     } else {
-        call->lock = blob_copy(m->body.data, m->body.size);
-        m->checks++;
-        TAILQ_INSERT_TAIL(&m->pending, call, link);
+        call->lock_name = blob_copy(m->reply_body.data, m->reply_body.size);
+        m->lock_check_count++;
+        TAILQ_INSERT_TAIL(&m->deferred_calls, call, link);
         m->ops.check_lock(m->ops.server, call);
     }
 }
 
 const struct blob *monitor_lock_name(const struct monitor_call *call)
 {
-    return call->lock;
+    return call->lock_name;
 }
 
 void monitor_answer_lock(struct monitor_call *call, bool is_held_here, const char *line)
 {
     struct monitor *m = call->monitor;
 
-    TAILQ_REMOVE(&m->pending, call, link);
-    m->body.size = 0;
-    buf_printf(&m->body, "%s\n", line);
-    monitor_reply(call, is_held_here ? 200 : 503, HTTP_TYPE_TEXT, &m->body);
+    TAILQ_REMOVE(&m->deferred_calls, call, link);
+    m->reply_body.size = 0;
+    buf_printf(&m->reply_body, "%s\n", line);
+    monitor_reply(call, is_held_here ? 200 : 503, HTTP_TYPE_TEXT, &m->reply_body);
 }
 
 /* Returns true if the request may announce an application: it has to come from this host, and
  * neither from a browser nor from a proxy, which act for a page or a client that may be
  * anywhere. */
-static bool may_announce(const struct http_request *r)
+static bool may_register_application(const struct http_request *r)
 {
     static const char *const of_proxies[] = {"Forwarded",         "Via",
                                              "X-Forwarded-For",   "X-Forwarded-Host",
@@ -147,24 +148,24 @@ static bool may_announce(const struct http_request *r)
 
 static void run_watch(struct monitor *m, struct monitor_call *call)
 {
-    const bool is_application = has_flag(call, "application");
+    const bool is_application = has_query_flag(call, "application");
 
-    call->is_ndjson = http_accepts(call->request, HTTP_TYPE_NDJSON);
-    if (has_flag(call, "overview")) {
-        monitor_watchers_view(m, call);
-    } else if (is_application && !may_announce(call->request)) {
+    call->is_ndjson = http_accepts_media_type(call->request, HTTP_TYPE_NDJSON);
+    if (has_query_flag(call, "overview")) {
+        monitor_stream_overview(m, call);
+    } else if (is_application && !may_register_application(call->request)) {
         monitor_reply_error(call, 403, -RD_EPERMISSION,
                             "only a sidecar on this host can announce an application: connect "
                             "through loopback or a Unix socket, without the headers of a browser "
                             "or a proxy, or leave out ?application");
     } else {
-        monitor_watchers_stream(m, call, is_application);
+        monitor_begin_leader_stream(m, call, is_application);
     }
 }
 
 static void run_overview(struct monitor *m, struct monitor_call *call)
 {
-    m->ops.put_overview(m->ops.server, &m->body);
+    m->ops.put_overview(m->ops.server, &m->reply_body);
     monitor_reply_json(call, 200);
 }
 
@@ -178,12 +179,12 @@ static void run_history(struct monitor *m, struct monitor_call *call)
         has_lock = strcasecmp(buf_str(&key), "lock") == 0;
     }
     if (!has_lock) {
-        m->ops.put_history(m->ops.server, &m->body);
+        m->ops.put_history(m->ops.server, &m->reply_body);
         monitor_reply_json(call, 200);
     } else if (name.size == 0) {
         monitor_reply_error(call, 400, -RD_EINVALID, "lock: the name of a lock, as in lock=mail");
     } else if (m->ops.put_lock_history(m->ops.server, cursor_over(name.data, name.size),
-                                       &m->body)) {
+                                       &m->reply_body)) {
         monitor_reply_json(call, 200);
     } else {
         monitor_reply_error(call, 403, -RD_EPERMISSION,
@@ -195,49 +196,49 @@ static void run_history(struct monitor *m, struct monitor_call *call)
 
 static void run_status(struct monitor *m, struct monitor_call *call)
 {
-    TAILQ_INSERT_TAIL(&m->pending, call, link);
-    m->ops.status(m->ops.server, call);
+    TAILQ_INSERT_TAIL(&m->deferred_calls, call, link);
+    m->ops.answer_status(m->ops.server, call);
 }
 
 static void run_members(struct monitor *m, struct monitor_call *call)
 {
-    TAILQ_INSERT_TAIL(&m->pending, call, link);
-    m->ops.members(m->ops.server, call);
+    TAILQ_INSERT_TAIL(&m->deferred_calls, call, link);
+    m->ops.answer_members(m->ops.server, call);
 }
 
 void monitor_answer(struct monitor_call *call, const void *json, size_t json_size)
 {
     struct monitor *m = call->monitor;
 
-    TAILQ_REMOVE(&m->pending, call, link);
-    m->body.size = 0;
-    buf_put(&m->body, json, json_size);
+    TAILQ_REMOVE(&m->deferred_calls, call, link);
+    m->reply_body.size = 0;
+    buf_put(&m->reply_body, json, json_size);
     monitor_reply_json(call, 200);
 }
 
 static void run_metrics(struct monitor *m, struct monitor_call *call)
 {
-    m->ops.put_metrics(m->ops.server, &m->body);
-    monitor_reply(call, 200, HTTP_TYPE_METRICS, &m->body);
+    m->ops.put_metrics(m->ops.server, &m->reply_body);
+    monitor_reply(call, 200, HTTP_TYPE_METRICS, &m->reply_body);
 }
 
-static void run_document(struct monitor *m, struct monitor_call *call)
+static void run_openapi_json(struct monitor *m, struct monitor_call *call)
 {
-    buf_put(&m->body, m->config.document.data, m->config.document.left);
-    monitor_reply(call, 200, HTTP_TYPE_JSON, &m->body);
+    buf_put(&m->reply_body, m->config.openapi_json.data, m->config.openapi_json.left);
+    monitor_reply(call, 200, HTTP_TYPE_JSON, &m->reply_body);
 }
 
 /* ---- The table of paths. The manual has the same order ---- */
 
 /* clang-format off */
-#define OUTCOMES(...) (const struct http_outcome[]){__VA_ARGS__, {0}}
+#define OUTCOMES(...) (const struct http_response_doc[]){__VA_ARGS__, {0}}
 #define PARAMETERS(...) (const struct http_parameter[]){__VA_ARGS__, {0}}
 #define SUCCESS(forms) {200, forms, .help = "The request has succeeded."}
 #define PASSES {200, "text/plain", .help = "The check passes."}
 #define FAILS {503, "text/plain", .help = "The check fails. The first line says why."}
 #define INVALID {400, "Refusal", .help = "`invalid`: A parameter is wrong."}
 
-static const struct http_outcome of_a_check[] = {PASSES, FAILS, {0}};
+static const struct http_response_doc of_a_check[] = {PASSES, FAILS, {0}};
 
 static const struct monitor_route routes[] = {
     {"/", run_index, "getIndex",
@@ -271,7 +272,7 @@ static const struct monitor_route routes[] = {
      PARAMETERS({"name", HTTP_STRING,
                  "The name of the lock: 1 to 463 bytes. A slash may be written as / or as %2F.",
                  HTTP_IN_PATH, true})},
-    {"/v1/leader", monitor_poll_run, "getLeader",
+    {"/v1/leader", monitor_run_leader_poll, "getLeader",
      "The leader, and whether this node may act as leader, for how long and with which fence. "
      "503 with the same body when no leader is known. With `?wait=30s&after=ETAG` it waits "
      "until the state differs from that of ETAG, and answers 304 if the time ends first.",
@@ -314,7 +315,7 @@ static const struct monitor_route routes[] = {
               {403, "Refusal", .help = "`permission_denied`: show_locks is no."}),
      PARAMETERS({"lock", HTTP_STRING,
                  .help = "The answer has the changes of this lock's holder instead; 403 if show_locks is no."})},
-    {HTTP_DOCUMENT_PATH, run_document, "getOpenApi",
+    {HTTP_DOCUMENT_PATH, run_openapi_json, "getOpenApi",
      "Describes these paths in OpenAPI 3.0.", OUTCOMES(SUCCESS("Document")), NULL},
     {"/metrics", run_metrics, "getMetrics",
      "Metrics as text for Prometheus. raftd-http(7) lists them.", OUTCOMES(SUCCESS("text/plain")), NULL},
@@ -330,24 +331,24 @@ bool monitor_operation_at(size_t index, struct http_operation *out)
     }
     const struct monitor_route *route = &routes[index];
     *out = (struct http_operation){.verb = "GET",
-                                   .id = route->id,
+                                   .id = route->operation_id,
                                    .help = route->help,
-                                   .has_etag = route->run == monitor_poll_run};
+                                   .has_etag = route->run == monitor_run_leader_poll};
     (void)snprintf(out->path, sizeof out->path, "%s", route->path);
     for (size_t i = 0; route->parameters && route->parameters[i].name; i++) {
         rd_assert(i < HTTP_PARAMETERS_MAX);
         out->parameters[i] = route->parameters[i];
     }
-    for (size_t i = 0; route->outcomes[i].status; i++) {
+    for (size_t i = 0; route->responses[i].status; i++) {
         rd_assert(i < HTTP_OUTCOMES_MAX);
-        out->outcomes[i] = route->outcomes[i];
+        out->responses[i] = route->responses[i];
     }
     return true;
 }
 
 /* ---- Requests ---- */
 
-static const struct monitor_route *find(const char *path)
+static const struct monitor_route *find_route(const char *path)
 {
     if (strcmp(path, "*") == 0) { /* `OPTIONS *` asks about the server as a whole */
         path = "/";
@@ -363,7 +364,7 @@ static const struct monitor_route *find(const char *path)
     return NULL;
 }
 
-static void refuse_path(struct monitor_call *call)
+static void refuse_unknown_path(struct monitor_call *call)
 {
     char text[512] = "there is no such path (keys and locks are on the [api] port); there are";
     size_t used = strlen(text);
@@ -377,36 +378,36 @@ static void refuse_path(struct monitor_call *call)
 
 /* Returns true if this path tolerates the parameter ?lock=. Other paths refuse it, because a health
  * check could mistake their answer for one about that lock. */
-static bool may_name_lock(const struct monitor_route *route, const char *path)
+static bool accepts_lock_parameter(const struct monitor_route *route, const char *path)
 {
     return route->run == run_history || strcmp(path, "/") == 0 || strcmp(path, "/metrics") == 0 ||
            strcmp(path, "/v1/status") == 0;
 }
 
-void monitor_routes_run(struct monitor_call *call)
+void monitor_route_request(struct monitor_call *call)
 {
-    if (http_is_gone(call->request)) {
-        monitor_reply_cut(call);
+    if (http_client_is_gone(call->request)) {
+        monitor_abort_call(call);
         return;
     }
-    const struct monitor_route *route = find(http_path(call->request));
+    const struct monitor_route *route = find_route(http_path(call->request));
     enum http_method method = http_method(call->request);
     if (!route) {
-        refuse_path(call);
+        refuse_unknown_path(call);
     } else if (method >= HTTP_POST || method == HTTP_OTHER) {
         monitor_reply_error(call, 405, -RD_EINVALID, "this is read-only: GET, HEAD, OPTIONS");
-    } else if (!may_name_lock(route, http_path(call->request)) &&
+    } else if (!accepts_lock_parameter(route, http_path(call->request)) &&
                http_query_has(call->request, "lock")) {
         monitor_reply_error(call, 400, -RD_EINVALID,
                             "this path takes no ?lock=: ask " LOCK_PATH "/NAME whether the lock "
                             "is held through this node");
-    } else if (route->run != monitor_poll_run && route->run != run_watch &&
+    } else if (route->run != monitor_run_leader_poll && route->run != run_watch &&
                http_query_has(call->request, "wait")) {
         monitor_reply_error(call, 400, -RD_EINVALID,
                             "this path takes no ?wait=: only /v1/leader waits for a change, and "
                             "/v1/watch reports each one");
     } else {
-        call->monitor->body.size = 0;
+        call->monitor->reply_body.size = 0;
         route->run(call->monitor, call);
     }
 }

@@ -7,35 +7,35 @@
 
 /* ---- The client leaves ---- */
 
-static void reap(struct monitor *m, struct monitor_calls *calls)
+static void free_gone_calls(struct monitor *m, struct monitor_calls *calls)
 {
     struct monitor_call *next;
 
     for (struct monitor_call *call = TAILQ_FIRST(calls); call; call = next) {
         next = TAILQ_NEXT(call, link);
-        if (call->is_gone) {
+        if (call->is_client_gone) {
             TAILQ_REMOVE(calls, call, link);
-            m->gone--;
-            monitor_reply_cut(call);
+            m->gone_client_count--;
+            monitor_abort_call(call);
         }
     }
 }
 
 /* ---- Admission ---- */
 
-static bool admit(struct monitor_call *call)
+static bool admit_watcher(struct monitor_call *call)
 {
     struct monitor *m = call->monitor;
     char why[96] = "waiting and streaming are switched off ([http] max_watchers)";
 
-    if (m->watchers < m->config.watchers_max) {
+    if (m->watcher_count < m->config.watchers_max) {
         return true;
     }
-    m->refused++;
+    m->refused_count++;
     if (m->config.watchers_max > 0) {
         (void)snprintf(why, sizeof why,
                        "%" PRIu32 " clients wait or stream, the limit ([http] max_watchers)",
-                       m->watchers);
+                       m->watcher_count);
     }
     monitor_reply_error(call, 503, -RD_ETOO_LARGE, why);
     return false;
@@ -48,11 +48,11 @@ static bool admit_sidecar(struct monitor_call *call)
     const bool is_named = http_query_get(call->request, "name", &name);
     bool is_admitted = false;
 
-    if (is_named && !application_is_name(buf_str(&name), name.size)) {
+    if (is_named && !application_name_is_valid(buf_str(&name), name.size)) {
         monitor_reply_error(call, 400, -RD_EINVALID, "name: " APPLICATION_NAME_RULE);
-    } else if (admit(call)) {
-        call->sidecar = ops->begin_sidecar(ops->server, is_named ? buf_str(&name) : NULL);
-        is_admitted = call->sidecar != NULL;
+    } else if (admit_watcher(call)) {
+        call->sidecar_handle = ops->begin_sidecar(ops->server, is_named ? buf_str(&name) : NULL);
+        is_admitted = call->sidecar_handle != NULL;
         if (!is_admitted) {
             monitor_reply_error(call, 503, -RD_ETOO_LARGE, APPLICATION_TOO_MANY_NAMES);
         }
@@ -61,19 +61,19 @@ static bool admit_sidecar(struct monitor_call *call)
     return is_admitted;
 }
 
-static void join(struct monitor_call *call, struct monitor_calls *calls)
+static void add_watcher_to_list(struct monitor_call *call, struct monitor_calls *calls)
 {
     call->is_watcher = true;
-    call->monitor->watchers++;
+    call->monitor->watcher_count++;
     TAILQ_INSERT_TAIL(calls, call, link);
 }
 
-void monitor_watchers_wait(struct monitor *m, struct monitor_call *call, uint64_t wait_ms)
+void monitor_begin_long_poll(struct monitor *m, struct monitor_call *call, uint64_t wait_ms)
 {
-    if (admit(call)) {
-        call->etag = m->state.etag;
-        call->until = m->now + wait_ms;
-        join(call, &m->waiting);
+    if (admit_watcher(call)) {
+        call->etag = m->leader_state.etag;
+        call->long_poll_deadline = m->now + wait_ms;
+        add_watcher_to_list(call, &m->long_polls);
         http_cancel_at_eof(call->request);
     }
 }
@@ -86,30 +86,31 @@ static void stream_put(struct monitor_call *call, const struct buf *text)
 {
     struct monitor *m = call->monitor;
 
-    if (http_unsent(call->request) > HTTP_UNREAD_MAX) {
-        m->cut_off++;
-        monitor_call_gone(call);
+    if (http_unsent_bytes(call->request) > HTTP_UNREAD_MAX) {
+        m->slow_readers_dropped++;
+        monitor_set_client_gone(call);
         return;
     }
     http_stream_put(call->request, text);
 }
 
-static void put_state(struct monitor *m, bool is_ndjson)
+static void put_leader_state_event(struct monitor *m, bool is_ndjson)
 {
-    m->body.size = 0;
+    m->reply_body.size = 0;
     if (!is_ndjson) {
-        buf_printf(&m->body, "event: state\nid: %016" PRIx64 "\ndata: ", m->state.etag);
+        buf_printf(&m->reply_body,
+                   "event: state\nid: %016" PRIx64 "\ndata: ", m->leader_state.etag);
     }
-    m->ops.put_leader(m->ops.server, &m->body);
-    buf_put_str(&m->body, is_ndjson ? "\n" : "\n\n");
+    m->ops.put_leader(m->ops.server, &m->reply_body);
+    buf_put_str(&m->reply_body, is_ndjson ? "\n" : "\n\n");
 }
 
-/* Puts a heartbeat into `m->body`, which shows the client that nothing has changed. It has no claim
- * to lead; a client that needs one asks for it. */
-static void put_beat(struct monitor *m, bool is_ndjson)
+/* Puts a heartbeat into `m->reply_body`, which shows the client that nothing has changed. It has no
+ * claim to lead; a client that needs one asks for it. */
+static void put_heartbeat(struct monitor *m, bool is_ndjson)
 {
-    m->body.size = 0;
-    buf_put_str(&m->body, is_ndjson ? "{\"event\":\"hb\"}\n" : "event: hb\ndata: {}\n\n");
+    m->reply_body.size = 0;
+    buf_put_str(&m->reply_body, is_ndjson ? "{\"event\":\"hb\"}\n" : "event: hb\ndata: {}\n\n");
 }
 
 /* Starts the stream if `admits` accepts the call. Returns false if the request got a final answer
@@ -118,7 +119,7 @@ static bool stream_begin(struct monitor_call *call, bool (*admits)(struct monito
 {
     const char *type = call->is_ndjson ? HTTP_TYPE_NDJSON : HTTP_TYPE_EVENTS;
 
-    if (!http_wants_body(call->request)) {
+    if (!http_reply_may_have_body(call->request)) {
         monitor_reply(call, 200, type, NULL);
         return false;
     }
@@ -131,17 +132,17 @@ static bool stream_begin(struct monitor_call *call, bool (*admits)(struct monito
     return true;
 }
 
-void monitor_watchers_stream(struct monitor *m, struct monitor_call *call, bool is_application)
+void monitor_begin_leader_stream(struct monitor *m, struct monitor_call *call, bool is_application)
 {
-    if (!stream_begin(call, is_application ? admit_sidecar : admit)) {
+    if (!stream_begin(call, is_application ? admit_sidecar : admit_watcher)) {
         return;
     }
-    call->etag = m->state.etag;
-    join(call, &m->streams);
-    put_state(m, call->is_ndjson);
-    stream_put(call, &m->body);
-    if (m->beat_at == UINT64_MAX) {
-        m->beat_at = m->now + m->config.beat_ms;
+    call->etag = m->leader_state.etag;
+    add_watcher_to_list(call, &m->streams);
+    put_leader_state_event(m, call->is_ndjson);
+    stream_put(call, &m->reply_body);
+    if (m->next_heartbeat_at == UINT64_MAX) {
+        m->next_heartbeat_at = m->now + m->config.heartbeat_ms;
     }
 }
 
@@ -151,41 +152,43 @@ static void streams_send_state(struct monitor *m, bool is_ndjson)
     bool is_made = false;
 
     TAILQ_FOREACH (call, &m->streams, link) {
-        if (call->is_ndjson != is_ndjson || call->etag == m->state.etag || call->is_gone) {
+        if (call->is_ndjson != is_ndjson || call->etag == m->leader_state.etag ||
+            call->is_client_gone) {
             continue;
         }
         if (!is_made) {
             is_made = true;
-            put_state(m, is_ndjson);
+            put_leader_state_event(m, is_ndjson);
         }
-        call->etag = m->state.etag;
-        stream_put(call, &m->body);
+        call->etag = m->leader_state.etag;
+        stream_put(call, &m->reply_body);
     }
 }
 
-static void streams_beat(struct monitor *m)
+static void streams_send_heartbeat(struct monitor *m)
 {
     struct monitor_call *call;
 
     TAILQ_FOREACH (call, &m->streams, link) {
-        if (!call->is_gone) {
-            put_beat(m, call->is_ndjson);
-            stream_put(call, &m->body);
+        if (!call->is_client_gone) {
+            put_heartbeat(m, call->is_ndjson);
+            stream_put(call, &m->reply_body);
         }
     }
-    m->beat_at = TAILQ_EMPTY(&m->streams) ? UINT64_MAX : m->now + m->config.beat_ms;
+    m->next_heartbeat_at = TAILQ_EMPTY(&m->streams) ? UINT64_MAX : m->now + m->config.heartbeat_ms;
 }
 
 /* ---- Viewers ---- */
 
-static bool admit_viewer(struct monitor_call *call)
+static bool admit_overview_stream(struct monitor_call *call)
 {
     struct monitor *m = call->monitor;
 
-    if (m->viewers.count < MONITOR_VIEWERS_MAX && m->viewers.count < m->config.watchers_max) {
+    if (m->overview_streams.count < MONITOR_VIEWERS_MAX &&
+        m->overview_streams.count < m->config.watchers_max) {
         return true;
     }
-    m->refused++;
+    m->refused_count++;
     monitor_reply_error(call, 503, -RD_ETOO_LARGE,
                         "no more streams of the overview are allowed: poll /v1/overview");
     return false;
@@ -193,90 +196,95 @@ static bool admit_viewer(struct monitor_call *call)
 
 static void put_overview(struct monitor *m, bool is_ndjson)
 {
-    m->body.size = 0;
-    buf_put_str(&m->body, is_ndjson ? "" : "event: overview\ndata: ");
-    m->ops.put_overview(m->ops.server, &m->body);
-    buf_put_str(&m->body, is_ndjson ? "\n" : "\n\n");
+    m->reply_body.size = 0;
+    buf_put_str(&m->reply_body, is_ndjson ? "" : "event: overview\ndata: ");
+    m->ops.put_overview(m->ops.server, &m->reply_body);
+    buf_put_str(&m->reply_body, is_ndjson ? "\n" : "\n\n");
 }
 
-static void viewers_record_sent(struct monitor *m)
+static void record_overview_sent(struct monitor *m)
 {
-    m->viewers.overview_hash = m->ops.overview_hash(m->ops.server);
-    m->viewers.overview_at = m->now + MONITOR_VIEW_MS;
-    m->viewers.beat_at = m->now + MONITOR_VIEW_BEAT_MS;
+    m->overview_streams.overview_hash = m->ops.overview_hash(m->ops.server);
+    m->overview_streams.next_overview_at = m->now + MONITOR_VIEW_MS;
+    m->overview_streams.next_heartbeat_at = m->now + MONITOR_VIEW_BEAT_MS;
 }
 
-void monitor_watchers_view(struct monitor *m, struct monitor_call *call)
+void monitor_stream_overview(struct monitor *m, struct monitor_call *call)
 {
-    if (!stream_begin(call, admit_viewer)) {
+    if (!stream_begin(call, admit_overview_stream)) {
         return;
     }
-    call->is_viewer = true;
-    TAILQ_INSERT_TAIL(&m->viewers.calls, call, link);
+    call->streams_overview = true;
+    TAILQ_INSERT_TAIL(&m->overview_streams.calls, call, link);
     put_overview(m, call->is_ndjson);
-    http_stream_put(call->request, &m->body);
-    if (m->viewers.count++ == 0) {
-        viewers_record_sent(m);
+    http_stream_put(call->request, &m->reply_body);
+    if (m->overview_streams.count++ == 0) {
+        record_overview_sent(m);
     }
 }
 
 /* Sends what `put` builds to all viewers. A slow viewer is skipped, because each overview replaces
  * the one before. */
-static void viewers_send(struct monitor *m, void (*put)(struct monitor *m, bool is_ndjson))
+static void send_to_overview_streams(struct monitor *m,
+                                     void (*put)(struct monitor *m, bool is_ndjson))
 {
     struct monitor_call *call;
 
     for (int is_ndjson = 0; is_ndjson <= 1; is_ndjson++) {
-        m->body.size = 0;
-        TAILQ_FOREACH (call, &m->viewers.calls, link) {
-            if (call->is_ndjson != is_ndjson || http_unsent(call->request) > HTTP_SMALL_MAX) {
+        m->reply_body.size = 0;
+        TAILQ_FOREACH (call, &m->overview_streams.calls, link) {
+            if (call->is_ndjson != is_ndjson || http_unsent_bytes(call->request) > HTTP_SMALL_MAX) {
                 continue;
             }
-            if (m->body.size == 0) {
+            if (m->reply_body.size == 0) {
                 put(m, is_ndjson);
             }
-            http_stream_put(call->request, &m->body);
+            http_stream_put(call->request, &m->reply_body);
         }
     }
 }
 
-static mono_ms viewers_due(const struct monitor *m)
+static mono_ms overview_streams_due(const struct monitor *m)
 {
-    return m->viewers.count ? mono_earlier(m->viewers.beat_at, m->viewers.overview_at) : UINT64_MAX;
+    return m->overview_streams.count ? mono_earlier(m->overview_streams.next_heartbeat_at,
+                                                    m->overview_streams.next_overview_at)
+                                     : UINT64_MAX;
 }
 
-static void viewers_turn(struct monitor *m)
+static void overview_streams_turn(struct monitor *m)
 {
-    if (m->viewers.count == 0 || m->now < mono_earlier(m->viewers.check_at, viewers_due(m))) {
+    if (m->overview_streams.count == 0 ||
+        m->now < mono_earlier(m->overview_streams.next_change_check_at, overview_streams_due(m))) {
         return;
     }
-    m->viewers.check_at = m->now + MONITOR_VIEW_MIN_MS;
-    if (m->ops.overview_hash(m->ops.server) != m->viewers.overview_hash) {
+    m->overview_streams.next_change_check_at = m->now + MONITOR_VIEW_MIN_MS;
+    if (m->ops.overview_hash(m->ops.server) != m->overview_streams.overview_hash) {
         /* Not at once, or each handover would show as a moment without a leader. */
-        m->viewers.overview_at = mono_earlier(m->viewers.overview_at, m->viewers.check_at);
+        m->overview_streams.next_overview_at = mono_earlier(
+            m->overview_streams.next_overview_at, m->overview_streams.next_change_check_at);
     }
-    if (m->now >= m->viewers.overview_at) {
-        viewers_send(m, put_overview);
-        viewers_record_sent(m);
-    } else if (m->now >= m->viewers.beat_at) {
-        viewers_send(m, put_beat);
-        m->viewers.beat_at = m->now + MONITOR_VIEW_BEAT_MS;
+    if (m->now >= m->overview_streams.next_overview_at) {
+        send_to_overview_streams(m, put_overview);
+        record_overview_sent(m);
+    } else if (m->now >= m->overview_streams.next_heartbeat_at) {
+        send_to_overview_streams(m, put_heartbeat);
+        m->overview_streams.next_heartbeat_at = m->now + MONITOR_VIEW_BEAT_MS;
     }
 }
 
 /* ---- The turn ---- */
 
-static void waiting_turn(struct monitor *m)
+static void answer_due_long_polls(struct monitor *m)
 {
     struct monitor_call *next;
 
-    for (struct monitor_call *call = TAILQ_FIRST(&m->waiting); call; call = next) {
+    for (struct monitor_call *call = TAILQ_FIRST(&m->long_polls); call; call = next) {
         next = TAILQ_NEXT(call, link);
-        if (call->etag == m->state.etag && m->now < call->until) {
+        if (call->etag == m->leader_state.etag && m->now < call->long_poll_deadline) {
             continue;
         }
-        TAILQ_REMOVE(&m->waiting, call, link);
-        if (call->etag == m->state.etag) {
+        TAILQ_REMOVE(&m->long_polls, call, link);
+        if (call->etag == m->leader_state.etag) {
             monitor_reply_unchanged(call);
         } else {
             monitor_reply_leader(call);
@@ -284,39 +292,40 @@ static void waiting_turn(struct monitor *m)
     }
 }
 
-void monitor_watchers_reap(struct monitor *m)
+void monitor_free_gone_watchers(struct monitor *m)
 {
-    if (m->gone) {
-        reap(m, &m->waiting);
-        reap(m, &m->streams);
-        reap(m, &m->viewers.calls);
+    if (m->gone_client_count) {
+        free_gone_calls(m, &m->long_polls);
+        free_gone_calls(m, &m->streams);
+        free_gone_calls(m, &m->overview_streams.calls);
     }
 }
 
 void monitor_watchers_turn(struct monitor *m)
 {
-    monitor_watchers_reap(m);
-    viewers_turn(m);
-    if (m->watchers == 0) {
-        m->beat_at = UINT64_MAX;
+    monitor_free_gone_watchers(m);
+    overview_streams_turn(m);
+    if (m->watcher_count == 0) {
+        m->next_heartbeat_at = UINT64_MAX;
         return;
     }
-    m->ops.state(m->ops.server, &m->state);
-    waiting_turn(m);
+    m->ops.get_leader_state(m->ops.server, &m->leader_state);
+    answer_due_long_polls(m);
     streams_send_state(m, false);
     streams_send_state(m, true);
-    if (m->now >= m->beat_at) {
-        streams_beat(m);
+    if (m->now >= m->next_heartbeat_at) {
+        streams_send_heartbeat(m);
     }
 }
 
 mono_ms monitor_watchers_due(const struct monitor *m)
 {
     const struct monitor_call *call;
-    mono_ms due = m->gone ? m->now : mono_earlier(m->beat_at, viewers_due(m));
+    mono_ms due =
+        m->gone_client_count ? m->now : mono_earlier(m->next_heartbeat_at, overview_streams_due(m));
 
-    TAILQ_FOREACH (call, &m->waiting, link) {
-        due = mono_earlier(due, call->until);
+    TAILQ_FOREACH (call, &m->long_polls, link) {
+        due = mono_earlier(due, call->long_poll_deadline);
     }
     return due;
 }

@@ -35,19 +35,20 @@ bool schema_next_word(const char **words, char word[SCHEMA_WORD_SIZE])
 
 /* ---- Fields ---- */
 
-static struct flat_field *add_flat_field(struct flat_fields *out, const struct field *f,
+static struct flat_field *add_flat_field(struct flat_fields *out, const struct schema_field *f,
                                          unsigned type)
 {
     rd_assert(out->count < SCHEMA_FIELDS_MAX && strlen(f->help) < sizeof out->items->help);
     struct flat_field *added = &out->items[out->count++];
 
-    *added = (struct flat_field){.type = type, .of = f->of};
+    *added = (struct flat_field){.type = type, .schema_or_values = f->referenced_name};
     (void)snprintf(added->name, sizeof added->name, "%s", f->name);
     (void)snprintf(added->help, sizeof added->help, "%s", f->help);
     return added;
 }
 
-static void add_bytes(struct flat_fields *out, const struct field *f, unsigned flags)
+static void add_text_and_base64_fields(struct flat_fields *out, const struct schema_field *f,
+                                       unsigned flags)
 {
     (void)add_flat_field(out, f, F_STRING | F_ABSENT | flags);
     struct flat_field *twin = add_flat_field(out, f, F_BYTES | F_ABSENT);
@@ -57,7 +58,7 @@ static void add_bytes(struct flat_fields *out, const struct field *f, unsigned f
                    f->name);
 }
 
-static size_t index_of(const struct flat_fields *all, const char *name)
+static size_t field_index_by_name(const struct flat_fields *all, const char *name)
 {
     size_t i = 0;
 
@@ -69,10 +70,11 @@ static size_t index_of(const struct flat_fields *all, const char *name)
 }
 
 /* Moves the field `name` and its nested fields before the field `next`, or to the end for NULL. */
-static void move_before(struct flat_fields *all, const char *name, const char *next)
+static void move_field_before(struct flat_fields *all, const char *name, const char *next)
 {
     const struct flat_fields old = *all;
-    const size_t first = index_of(all, name), target = next ? index_of(all, next) : all->count;
+    const size_t first = field_index_by_name(all, name),
+                 target = next ? field_index_by_name(all, next) : all->count;
     const size_t size = strlen(name);
     size_t end = first + 1;
 
@@ -94,22 +96,22 @@ static void move_before(struct flat_fields *all, const char *name, const char *n
 /* NOLINTNEXTLINE(misc-no-recursion): as deep as the tables nest ALL_OF */
 static void add_fields(struct flat_fields *out, const struct schema *schema, unsigned inherited)
 {
-    for (const struct field *f = schema->fields; f->name; f++) {
+    for (const struct schema_field *f = schema->fields; f->name; f++) {
         unsigned type = f->type & F_TYPE, flags = (f->type - type) | inherited;
 
         if (type == F_ALL_OF) {
-            add_fields(out, schema_find(f->of), flags);
+            add_fields(out, schema_find(f->referenced_name), flags);
         } else if (type == F_MOVE) {
-            move_before(out, f->name, f->of);
+            move_field_before(out, f->name, f->referenced_name);
         } else if (type == F_BYTES) {
-            add_bytes(out, f, flags);
+            add_text_and_base64_fields(out, f, flags);
         } else {
             (void)add_flat_field(out, f, type | flags);
         }
     }
 }
 
-void schema_fields(const struct schema *schema, struct flat_fields *out)
+void schema_flatten_fields(const struct schema *schema, struct flat_fields *out)
 {
     out->count = 0;
     add_fields(out, schema, 0);
@@ -117,7 +119,7 @@ void schema_fields(const struct schema *schema, struct flat_fields *out)
 
 /* ---- Sets ---- */
 
-static void add_once(struct schema_set *set, const struct schema *schema)
+static void add_schema_if_missing(struct schema_set *set, const struct schema *schema)
 {
     for (size_t i = 0; i < set->count; i++) {
         if (set->items[i] == schema) {
@@ -133,11 +135,11 @@ void schema_set_add(struct schema_set *set, const struct schema *schema)
     size_t next = set->count;
     struct flat_fields fields;
 
-    for (add_once(set, schema); next < set->count; next++) {
-        schema_fields(set->items[next], &fields);
+    for (add_schema_if_missing(set, schema); next < set->count; next++) {
+        schema_flatten_fields(set->items[next], &fields);
         for (const struct flat_field *f = fields.items; f < fields.items + fields.count; f++) {
-            if ((f->type & F_TYPE) == F_OBJECT && f->of) {
-                add_once(set, schema_find(f->of));
+            if ((f->type & F_TYPE) == F_OBJECT && f->schema_or_values) {
+                add_schema_if_missing(set, schema_find(f->schema_or_values));
             }
         }
     }

@@ -13,7 +13,7 @@ enum field_type { /* a field has exactly one of these types */
                   F_INTEGER,
                   F_STRING, /* `of` is NULL, or lists the allowed values with spaces */
                   F_BOOLEAN,
-                  F_BYTES,  /* as jw_bytes() writes them: NAME or NAME_base64 */
+                  F_BYTES,  /* as jw_str_or_base64() writes them: NAME or NAME_base64 */
                   F_KEY,    /* a string, or an object with key_base64 */
                   F_NAMES,  /* an object with a string under any name */
                   F_OBJECT, /* `of` names its schema. If NULL, its fields follow as NAME.FIELD */
@@ -28,21 +28,21 @@ enum field_type { /* a field has exactly one of these types */
                   F_ABSENT = 128, /* an answer may lack it */
 };
 
-struct field {
+struct schema_field {
     const char *name;
     unsigned type;
     const char *help;
-    const char *of;
+    const char *referenced_name;
 };
 
 struct schema {
     const char *name, *help;
-    const struct field *fields; /* terminated by an entry whose name is NULL */
+    const struct schema_field *fields; /* terminated by an entry whose name is NULL */
 };
 
 /* These macros build the tables of schemas. */
 #define FIELDS(...)                                                                                \
-    (const struct field[])                                                                         \
+    (const struct schema_field[])                                                                  \
     {                                                                                              \
         __VA_ARGS__{0}                                                                             \
     }
@@ -81,35 +81,35 @@ struct flat_fields { /* the fields of one schema, flattened as they appear in an
         char name[SCHEMA_WORD_SIZE];
         unsigned type; /* never F_ALL_OF or F_MOVE. F_BYTES is only used for NAME_base64 */
         char help[400];
-        const char *of;
+        const char *schema_or_values;
     } items[SCHEMA_FIELDS_MAX];
     size_t count;
 };
 /* Lists the schema's fields in `out`, with included schemas expanded, and with a NAME_base64 twin
  * for each F_BYTES field. */
-void schema_fields(const struct schema *schema, struct flat_fields *out);
+void schema_flatten_fields(const struct schema *schema, struct flat_fields *out);
 
 /* ---- port.c: the two HTTP ports, as their tables describe them ---- */
 
-struct port {
+struct http_port_description {
     const char *name; /* its section in raftd.conf */
     const char *title, *help;
-    http_operation_at *operation_at;
-    http_error_at *error_at; /* NULL: each outcome has its own help */
+    http_operation_at *get_operation;
+    http_error_at *get_error; /* NULL: each outcome has its own help */
     /* descriptions of other errors, events and the ETag */
-    const char *other_errors, *events, *etag;
-    bool has_users, is_read_only;
+    const char *other_errors_help, *events_help, *etag_help;
+    bool has_authentication, is_read_only;
     const char *error_schema; /* the schema of its errors */
 };
 
-extern const struct port ports[]; /* terminated by an entry whose name is NULL */
+extern const struct http_port_description ports[]; /* terminated by an entry whose name is NULL */
 
 /* Returns the port with this name, or NULL if there is none. */
-const struct port *port_find(const char *name);
+const struct http_port_description *port_find(const char *name);
 /* Returns the schema that `form` names, which is one of the body formats of an HTTP outcome.
  * Returns NULL if `form` is a media type. */
-const struct schema *port_schema(const char *form);
+const struct schema *port_find_body_schema(const char *form);
 /* Returns all schemas that the port's answers use. */
-struct schema_set port_schemas(const struct port *port);
+struct schema_set port_used_schemas(const struct http_port_description *port);
 
 #endif

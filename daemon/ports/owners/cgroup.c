@@ -17,7 +17,7 @@ enum { SEARCHED_MAX = 256 }; /* groups that one search visits */
 enum { LARGE_GROUP = 64, REMEMBERED_MS = 250 };
 #define DIRECTORY (O_RDONLY | O_DIRECTORY | O_CLOEXEC)
 
-const char *cgroup_mount(void)
+const char *cgroup_find_mount_path(void)
 {
     static const char *const mounts[] = {"/sys/fs/cgroup", "/sys/fs/cgroup/unified"};
     struct statfs fs;
@@ -32,7 +32,7 @@ const char *cgroup_mount(void)
 
 /* Returns 0 if the group is a domain, -EOPNOTSUPP if it is threaded, -EINVAL if it is the root
  * group, which has no type, or another -errno. */
-static int check_type(int group)
+static int check_domain_type(int group)
 {
     char type[16] = "";
     int fd = openat(group, "cgroup.type", O_RDONLY | O_CLOEXEC);
@@ -58,7 +58,7 @@ int cgroup_open(const char *mount, const char *path)
     if (group < 0) {
         return code;
     }
-    code = check_type(group);
+    code = check_domain_type(group);
     if (code) {
         (void)close(group);
     }
@@ -124,7 +124,7 @@ static bool has_process(const struct cgroup_processes *list, pid_t pid)
     return false;
 }
 
-static bool cgroup_lists(int group, pid_t pid)
+static bool cgroup_has_process(int group, pid_t pid)
 {
     struct cgroup_processes list = {0};
 
@@ -137,23 +137,24 @@ static bool cgroup_lists(int group, pid_t pid)
 /* Returns the cache entry of the group with this id, or else the oldest entry. */
 static struct cgroup_processes *cache_entry_for(struct cgroup_cache *m, uint64_t id)
 {
-    struct cgroup_processes *oldest = m->lists;
+    struct cgroup_processes *oldest = m->process_lists;
 
-    for (struct cgroup_processes *list = m->lists; list < m->lists + CGROUP_REMEMBERED; list++) {
+    for (struct cgroup_processes *list = m->process_lists;
+         list < m->process_lists + CGROUP_REMEMBERED; list++) {
         if (list->id == id) {
             return list;
         }
-        oldest = list->until < oldest->until ? list : oldest;
+        oldest = list->cached_until < oldest->cached_until ? list : oldest;
     }
     return oldest;
 }
 
 bool cgroup_has_process_cached(struct cgroup_cache *m, int group, pid_t pid, mono_ms now)
 {
-    struct cgroup_processes list = {.id = cgroup_id(group), .until = now + REMEMBERED_MS};
+    struct cgroup_processes list = {.id = cgroup_id(group), .cached_until = now + REMEMBERED_MS};
     struct cgroup_processes *known = cache_entry_for(m, list.id);
 
-    if (known->id == list.id && now < known->until && has_process(known, pid)) {
+    if (known->id == list.id && now < known->cached_until && has_process(known, pid)) {
         return true;
     }
     read_processes(group, &list);
@@ -170,13 +171,13 @@ bool cgroup_has_process_cached(struct cgroup_cache *m, int group, pid_t pid, mon
 void cgroup_cache_done(struct cgroup_cache *m)
 {
     for (uint32_t i = 0; i < CGROUP_REMEMBERED; i++) {
-        mem_free(m->lists[i].pids);
+        mem_free(m->process_lists[i].pids);
     }
 }
 
 /* Opens the groups right below `group` and appends them to `groups`, as far as there is space.
  * Closes `group`, and returns the new count. */
-static uint32_t add_children(int group, int groups[SEARCHED_MAX], uint32_t count)
+static uint32_t open_child_groups(int group, int groups[SEARCHED_MAX], uint32_t count)
 {
     DIR *dir = fdopendir(group);
     const struct dirent *entry;
@@ -203,11 +204,12 @@ bool cgroup_contains(int group, pid_t pid, uint64_t id)
     bool is_found = false;
 
     for (uint32_t i = 0; i < count; i++) {
-        is_found = is_found || (pid ? cgroup_lists(groups[i], pid) : cgroup_id(groups[i]) == id);
+        is_found =
+            is_found || (pid ? cgroup_has_process(groups[i], pid) : cgroup_id(groups[i]) == id);
         if (is_found) {
             (void)close(groups[i]);
         } else {
-            count = add_children(groups[i], groups, count);
+            count = open_child_groups(groups[i], groups, count);
         }
     }
     return is_found;

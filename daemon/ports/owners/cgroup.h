@@ -10,7 +10,8 @@
 
 enum cgroup_state { CGROUP_UNKNOWN, CGROUP_POPULATED, CGROUP_EMPTY };
 
-const char *cgroup_mount(void); /* Returns the path at which cgroup2 is mounted, or NULL. */
+const char *
+cgroup_find_mount_path(void); /* Returns the path at which cgroup2 is mounted, or NULL. */
 /* Opens the group at `path`, which begins with a slash, and returns its descriptor or -errno.
  * -EINVAL means that the path has "..", or that the group is the root. -EOPNOTSUPP means that the
  * group is threaded, so it can be empty while its processes run. */
@@ -28,10 +29,10 @@ enum { CGROUP_REMEMBERED = 16 };
 struct cgroup_cache { /* caches the processes of large groups; empty if all zeros */
     struct cgroup_processes {
         uint64_t id;
-        mono_ms until;
+        mono_ms cached_until;
         pid_t *pids;
         uint32_t count, capacity;
-    } lists[CGROUP_REMEMBERED];
+    } process_lists[CGROUP_REMEMBERED];
 };
 void cgroup_cache_done(struct cgroup_cache *m);
 

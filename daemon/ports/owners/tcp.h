@@ -7,24 +7,24 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-struct tcp_end {
+struct tcp_socket_id {
     uint8_t family;
     struct inet_diag_sockid id;
 };
 
 /* Opens the socket for these queries now, so that they also work when no descriptor is left. */
-void tcp_prepare(void);
+void tcp_open_diag_socket(void);
 
 /* Returns the id of the control group in which the other end of `fd` was created, and identifies
  * that end in `out`. Returns 0 if the group is unknown, or the client is on another host or in
  * another network namespace. */
-uint64_t tcp_find_client(int fd, struct tcp_end *out);
+uint64_t tcp_find_client_cgroup(int fd, struct tcp_socket_id *out);
 /* Finds the user that has created the other end of `fd`. Returns false if the user is unknown, or
  * that end is closed. */
 bool tcp_find_client_user(int fd, uid_t *out);
 /* Returns true if no process has this socket open any more, and false if one does or it is
  * unknown. */
-bool tcp_is_closed(const struct tcp_end *end);
-bool tcp_reports_groups(void);
+bool tcp_is_closed(const struct tcp_socket_id *end);
+bool tcp_kernel_reports_cgroups(void);
 
 #endif

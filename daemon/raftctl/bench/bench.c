@@ -31,9 +31,9 @@ static void on_interrupt(int signal_number)
 
 struct bench {
     struct load_config config;
-    struct load_generator *load;
-    struct load_phase phase; /* the phase that is measured */
-    struct load_stats run;   /* of that phase */
+    struct load_generator *load_generator;
+    struct load_phase measured_phase; /* the phase that is measured */
+    struct load_stats measured_stats; /* of that phase */
 };
 
 static void bench_configure(struct bench *b, const struct ctl *ctl, const struct invocation *inv)
@@ -49,14 +49,14 @@ static void bench_configure(struct bench *b, const struct ctl *ctl, const struct
                               .clients_max = max_u32(clients, KEY_CLIENTS),
                               .connections = (uint32_t)min_u64(connections, clients),
                               .value_size = size,
-                              .keys = (uint32_t)min_u64(fit, LOAD_KEYS_MAX)};
+                              .key_count = (uint32_t)min_u64(fit, LOAD_KEYS_MAX)};
     entropy_fill(&c->seed, sizeof c->seed);
-    (void)snprintf(c->prefix, sizeof c->prefix, "bench/%08" PRIx32 "/", (uint32_t)c->seed);
-    b->phase =
+    (void)snprintf(c->key_prefix, sizeof c->key_prefix, "bench/%08" PRIx32 "/", (uint32_t)c->seed);
+    b->measured_phase =
         (struct load_phase){.op = options_number(inv, OPT_OP, 0) == 0 ? LOAD_PUT : LOAD_GET,
-                            .clients = clients,
+                            .client_count = clients,
                             .duration_ms = options_number(inv, OPT_DURATION, DURATION_DEFAULT_MS),
-                            .stop = &interrupted,
+                            .stop_flag = &interrupted,
                             .shows_progress = !ctl->quiet && isatty(STDERR_FILENO)};
 }
 
@@ -64,54 +64,54 @@ static void bench_configure(struct bench *b, const struct ctl *ctl, const struct
 
 static double ops_per_s(const struct load_stats *s)
 {
-    return s->elapsed_us ? (double)s->ops * 1e6 / (double)s->elapsed_us : 0;
+    return s->elapsed_us ? (double)s->successful_ops * 1e6 / (double)s->elapsed_us : 0;
 }
 
-static int print_json(const struct bench *b, struct ctl_error *e)
+static int print_results_json(const struct bench *b, struct ctl_error *e)
 {
-    const struct load_stats *s = &b->run;
+    const struct load_stats *s = &b->measured_stats;
     double rate = (double)(uint64_t)(ops_per_s(s) * 10 + 0.5) / 10;
     json_t *by_code = json_pack("{}");
     json_t *all = json_pack(
         "{s:o, s:o, s:f, s:o, s:o, s:o, s:s, s:o, s:o, s:o, s:o, s:o}", "ops",
-        ctl_json_number(s->ops), "errors", ctl_json_number(s->errors), "ops_per_s", rate, "p50_us",
-        ctl_json_number(histogram_percentile(&s->latency_us, 500)), "p99_us",
+        ctl_json_number(s->successful_ops), "errors", ctl_json_number(s->errors), "ops_per_s", rate,
+        "p50_us", ctl_json_number(histogram_percentile(&s->latency_us, 500)), "p99_us",
         ctl_json_number(histogram_percentile(&s->latency_us, 990)), "max_us",
-        ctl_json_number(s->latency_us.max), "op", b->phase.op == LOAD_PUT ? "put" : "get",
-        "clients", ctl_json_number(b->phase.clients), "connections",
+        ctl_json_number(s->latency_us.max), "op", b->measured_phase.op == LOAD_PUT ? "put" : "get",
+        "clients", ctl_json_number(b->measured_phase.client_count), "connections",
         ctl_json_number(b->config.connections), "size", ctl_json_number(b->config.value_size),
         "elapsed_ms", ctl_json_number(s->elapsed_us / 1000), "errors_by_code", by_code);
 
-    for (uint32_t i = 0; i < s->codes_count; i++) {
-        (void)json_object_set_new(by_code, ctl_code_name(s->codes[i].code),
-                                  ctl_json_number(s->codes[i].count));
+    for (uint32_t i = 0; i < s->error_code_count; i++) {
+        (void)json_object_set_new(by_code, ctl_error_code_name(s->errors_by_code[i].code),
+                                  ctl_json_number(s->errors_by_code[i].count));
     }
     return ctl_print_json(all, e);
 }
 
-static int print_text(const struct bench *b, struct ctl_error *e)
+static int print_results_text(const struct bench *b, struct ctl_error *e)
 {
-    const struct load_stats *s = &b->run;
+    const struct load_stats *s = &b->measured_stats;
     struct buf out = BUF_INIT;
 
     buf_printf(&out,
                "%s %zu bytes, %" PRIu32 " client%s over %" PRIu32 " connection%s, %.1f s\n"
                "operations  %" PRIu64 ", %.1f per second\n",
-               b->phase.op == LOAD_PUT ? "put" : "get", b->config.value_size, b->phase.clients,
-               b->phase.clients == 1 ? "" : "s", b->config.connections,
-               b->config.connections == 1 ? "" : "s", (double)s->elapsed_us / 1e6, s->ops,
-               ops_per_s(s));
+               b->measured_phase.op == LOAD_PUT ? "put" : "get", b->config.value_size,
+               b->measured_phase.client_count, b->measured_phase.client_count == 1 ? "" : "s",
+               b->config.connections, b->config.connections == 1 ? "" : "s",
+               (double)s->elapsed_us / 1e6, s->successful_ops, ops_per_s(s));
     buf_printf(&out, "latency     p50 %.3f ms, p99 %.3f ms, max %.3f ms\n",
                (double)histogram_percentile(&s->latency_us, 500) / 1000,
                (double)histogram_percentile(&s->latency_us, 990) / 1000,
                (double)s->latency_us.max / 1000);
     buf_printf(&out, "errors      %" PRIu64, s->errors);
-    for (uint32_t i = 0; i < s->codes_count; i++) {
-        buf_printf(&out, "%s%s %" PRIu64, i ? ", " : " (", ctl_code_name(s->codes[i].code),
-                   s->codes[i].count);
+    for (uint32_t i = 0; i < s->error_code_count; i++) {
+        buf_printf(&out, "%s%s %" PRIu64, i ? ", " : " (",
+                   ctl_error_code_name(s->errors_by_code[i].code), s->errors_by_code[i].count);
     }
-    buf_put_str(&out, s->codes_count ? ")" : "");
-    return ctl_print_line(&out, e);
+    buf_put_str(&out, s->error_code_count ? ")" : "");
+    return ctl_print_line_and_free(&out, e);
 }
 
 /* ---- The run ---- */
@@ -120,7 +120,8 @@ static int print_text(const struct bench *b, struct ctl_error *e)
 static int run_on_each_key(const struct bench *b, enum load_op op, struct ctl_error *e)
 {
     struct load_stats s;
-    int code = load_run(b->load, &(struct load_phase){.op = op, .clients = KEY_CLIENTS}, &s, e);
+    int code = load_run_phase(b->load_generator,
+                              &(struct load_phase){.op = op, .client_count = KEY_CLIENTS}, &s, e);
 
     if (code == 0 && s.errors) {
         *e = s.first_error;
@@ -129,23 +130,23 @@ static int run_on_each_key(const struct bench *b, enum load_op op, struct ctl_er
     return code;
 }
 
-static int measure(struct bench *b, bool keeps_keys, struct ctl_error *e)
+static int run_measured_phase(struct bench *b, bool keeps_keys, struct ctl_error *e)
 {
     /* The first ^C ends the load, the second one ends raftctl. */
     const struct sigaction action = {.sa_handler = on_interrupt, .sa_flags = (int)SA_RESETHAND};
     struct ctl_error why;
 
     (void)sigaction(SIGINT, &action, NULL);
-    int code = load_run(b->load, &b->phase, &b->run, e);
-    if (code == 0 && b->run.ops == 0 && b->run.errors) {
-        *e = b->run.first_error;
+    int code = load_run_phase(b->load_generator, &b->measured_phase, &b->measured_stats, e);
+    if (code == 0 && b->measured_stats.successful_ops == 0 && b->measured_stats.errors) {
+        *e = b->measured_stats.first_error;
         code = e->code;
     }
     bool usable = code != -RD_EDAEMON && code != -RD_ETIMEOUT && code != -RD_EPERMISSION;
     /* An error here does not change the measurement. */
     if (usable && !keeps_keys && run_on_each_key(b, LOAD_DEL, &why)) {
         ctl_note(b->config.ctl, "raftctl: bench: some keys under %s could not be deleted: %s",
-                 b->config.prefix, why.message);
+                 b->config.key_prefix, why.message);
     }
     return code;
 }
@@ -155,12 +156,12 @@ int bench_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e
     struct bench b;
 
     bench_configure(&b, ctl, inv);
-    int code = load_open(&b.config, &b.load, e);
-    code = code || b.phase.op != LOAD_GET ? code : run_on_each_key(&b, LOAD_PUT, e);
-    code = code ? code : measure(&b, inv->set[OPT_KEEP], e);
+    int code = load_open(&b.config, &b.load_generator, e);
+    code = code || b.measured_phase.op != LOAD_GET ? code : run_on_each_key(&b, LOAD_PUT, e);
+    code = code ? code : run_measured_phase(&b, inv->given[OPT_KEEP], e);
     if (code == 0) {
-        code = ctl->json ? print_json(&b, e) : print_text(&b, e);
+        code = ctl->prints_json ? print_results_json(&b, e) : print_results_text(&b, e);
     }
-    load_close(b.load);
+    load_close(b.load_generator);
     return code;
 }

@@ -4,7 +4,7 @@
 
 /* Returns the index of the bucket for a value. Each value below 64 has its own bucket. Above that,
  * each power of two is divided into 64 buckets. */
-static uint32_t bucket_of(uint64_t value)
+static uint32_t bucket_index_of_value(uint64_t value)
 {
     if (value < HISTOGRAM_STEPS) {
         return (uint32_t)value;
@@ -14,7 +14,7 @@ static uint32_t bucket_of(uint64_t value)
     return bucket < HISTOGRAM_BUCKETS ? (uint32_t)bucket : HISTOGRAM_BUCKETS - 1;
 }
 
-static uint64_t bucket_end(uint32_t bucket)
+static uint64_t bucket_upper_bound(uint32_t bucket)
 {
     if (bucket < HISTOGRAM_STEPS) {
         return bucket;
@@ -27,7 +27,7 @@ static uint64_t bucket_end(uint32_t bucket)
 void histogram_add(struct histogram *h, uint64_t value)
 {
     h->count++;
-    h->buckets[bucket_of(value)]++;
+    h->buckets[bucket_index_of_value(value)]++;
     if (value > h->max) {
         h->max = value;
     }
@@ -45,7 +45,7 @@ uint64_t histogram_percentile(const struct histogram *h, uint32_t per_mille)
         seen += h->buckets[i];
         if (seen >= wanted) {
             /* The last bucket also holds all larger values. */
-            uint64_t end = i + 1 < HISTOGRAM_BUCKETS ? bucket_end(i) : h->max;
+            uint64_t end = i + 1 < HISTOGRAM_BUCKETS ? bucket_upper_bound(i) : h->max;
             return min_u64(end, h->max);
         }
     }

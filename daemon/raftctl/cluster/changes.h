@@ -7,16 +7,17 @@
 #include "client/command.h"
 
 fill_fn fill_add_server, fill_replace_server, fill_set_address;
-fill_fn fill_member;    /* for commands with the argument MEMBER, such as promote and transfer */
-fill_fn fill_step_down; /* copies only the options into the request */
+fill_fn
+    fill_member_argument; /* for commands with the argument MEMBER, such as promote and transfer */
+fill_fn fill_step_down;   /* copies only the options into the request */
 
 render_fn render_bootstrap;
-render_fn render_member; /* prints the member's new role after add-server, promote or demote */
-render_fn render_address, render_removed, render_replaced, render_handover;
+render_fn render_member_role; /* prints the member's new role after add-server, promote or demote */
+render_fn render_new_address, render_removed_member, render_replaced_member, render_handover;
 
 /* Prints a note if the member of add-server or set-address does not answer, because these changes
  * also succeed for a member that is down. */
-void advise_if_silent(struct ctl *ctl, const struct invocation *inv, const json_t *answer);
+void warn_if_member_silent(struct ctl *ctl, const struct invocation *inv, const json_t *answer);
 
 /* Checks that `text` is a HOST:PORT that other members can connect to, and copies it to `out`,
  * which may be `text` itself. Returns 0, or -RD_EUSAGE with the reason in `e`. */
@@ -31,6 +32,6 @@ int changes_fetch_member_id(struct ctl *ctl, struct admin_request *req, struct c
 call_fn changes_add_server;
 call_fn changes_send_for_member; /* resolves the argument MEMBER to an id, and sends the change */
 /* Prints the `warnings` of raftd's answer. */
-void advise_of_warnings(struct ctl *ctl, const struct invocation *inv, const json_t *answer);
+void print_answer_warnings(struct ctl *ctl, const struct invocation *inv, const json_t *answer);
 
 #endif

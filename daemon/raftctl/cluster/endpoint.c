@@ -52,7 +52,7 @@ static int lookup_host(const struct host_port *a, struct addrinfo **list)
 }
 
 /* Returns the addresses of the host, which the caller frees, or NULL if the lookup fails. */
-static struct addrinfo *resolve(const struct host_port *a)
+static struct addrinfo *resolve_host_or_null(const struct host_port *a)
 {
     struct addrinfo *list;
 
@@ -68,9 +68,10 @@ bool endpoint_is_numeric(const char *text)
            (is_ipv6(&a) || inet_pton(AF_INET, a.host, &ignored) == 1);
 }
 
-static enum endpoint_match compare_lists(const struct addrinfo *ours, const struct host_port *other)
+static enum endpoint_match match_resolved_addresses(const struct addrinfo *ours,
+                                                    const struct host_port *other)
 {
-    struct addrinfo *theirs = resolve(other);
+    struct addrinfo *theirs = resolve_host_or_null(other);
     bool shares = false;
 
     if (!theirs) {
@@ -99,7 +100,7 @@ enum endpoint_match endpoint_resolves_to(const char *word, const char *address)
     if (code) {
         return code == EAI_AGAIN ? ENDPOINT_UNKNOWN : ENDPOINT_OTHER;
     }
-    const enum endpoint_match match = compare_lists(list, &member);
+    const enum endpoint_match match = match_resolved_addresses(list, &member);
     freeaddrinfo(list);
     return match;
 }
@@ -108,7 +109,7 @@ enum endpoint_match endpoint_resolves_to(const char *word, const char *address)
 
 /* Returns true if `address` belongs to the interface address `own`. All of 127/8 counts as local,
  * although the interface has only 127.0.0.1, because Debian maps the host's name to 127.0.1.1. */
-static bool is_address_of(const struct sockaddr *address, const struct sockaddr *own)
+static bool is_interface_address(const struct sockaddr *address, const struct sockaddr *own)
 {
     struct sockaddr_in a4, own4;
     struct sockaddr_in6 a6, own6;
@@ -137,10 +138,10 @@ bool endpoint_is_this_host(const struct host_port *a)
     if (strcasecmp(name, a->host) == 0 || endpoint_is_loopback(a) || getifaddrs(&own)) {
         return true;
     }
-    struct addrinfo *list = resolve(a);
+    struct addrinfo *list = resolve_host_or_null(a);
     for (const struct addrinfo *i = list; i; i = i->ai_next) {
         for (const struct ifaddrs *o = own; o; o = o->ifa_next) {
-            is_here = is_here || is_address_of(i->ai_addr, o->ifa_addr);
+            is_here = is_here || is_interface_address(i->ai_addr, o->ifa_addr);
         }
     }
     if (list) {
@@ -150,9 +151,9 @@ bool endpoint_is_this_host(const struct host_port *a)
     return is_here;
 }
 
-static bool is_only_ipv6(const struct host_port *a)
+static bool resolves_only_to_ipv6(const struct host_port *a)
 {
-    struct addrinfo *list = is_ipv6(a) ? NULL : resolve(a);
+    struct addrinfo *list = is_ipv6(a) ? NULL : resolve_host_or_null(a);
     bool is_only = true;
 
     if (!list) {
@@ -177,7 +178,7 @@ static bool may_be_ipv6(const struct host_port *a)
     }
     const int fd = socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);
     fd_close(fd);
-    return fd >= 0 || is_only_ipv6(a);
+    return fd >= 0 || resolves_only_to_ipv6(a);
 }
 
 struct host_port endpoint_listen_address(const struct host_port *a)
@@ -193,7 +194,7 @@ struct host_port endpoint_listen_address(const struct host_port *a)
 bool endpoint_reaches_listener(const struct host_port *a, const struct host_port *listen)
 {
     if (units_is_wildcard(listen)) {
-        return is_ipv6(listen) || !is_only_ipv6(a);
+        return is_ipv6(listen) || !resolves_only_to_ipv6(a);
     }
     return endpoint_is_loopback(a) || !endpoint_is_loopback(listen);
 }

@@ -26,10 +26,10 @@ struct health health_from_status(const json_t *status, struct buf *line)
     const json_t *reported = json_object_get(status, "health");
     const char *summary = answer_text(reported, "summary");
     struct health h = {.status = HEALTH_DEGRADED,
-                       .tolerates = answer_number(reported, "tolerates", 0)};
+                       .tolerated_failures = answer_number(reported, "tolerates", 0)};
 
     for (enum health_status s = HEALTH_HEALTHY; s < HEALTH_STATUS_COUNT; s++) {
-        h.status = answer_is(reported, "status", health_status_name(s)) ? s : h.status;
+        h.status = answer_text_equals(reported, "status", health_status_name(s)) ? s : h.status;
     }
     if (h.status < HEALTH_DEGRADED && problems_count_critical(status)) { /* from raftd 0.9.0 */
         h.status = HEALTH_DEGRADED;
@@ -52,9 +52,9 @@ struct health health_headline_from_status(const json_t *status, struct buf *line
     return h;
 }
 
-enum tone health_tone(const json_t *status, const struct health *h)
+enum severity_colour health_severity_colour(const json_t *status, const struct health *h)
 {
-    static const enum tone tones[HEALTH_STATUS_COUNT] = {
+    static const enum severity_colour tones[HEALTH_STATUS_COUNT] = {
         [HEALTH_HEALTHY] = TONE_GOOD,     [HEALTH_FRAGILE] = TONE_WARNING,
         [HEALTH_DEGRADED] = TONE_WARNING, [HEALTH_NO_LEADER] = TONE_BAD,
         [HEALTH_NO_QUORUM] = TONE_BAD,    [HEALTH_NOT_MEMBER] = TONE_WARNING};
@@ -62,7 +62,7 @@ enum tone health_tone(const json_t *status, const struct health *h)
     return problems_count_critical(status) ? TONE_BAD : tones[h->status];
 }
 
-void tone_put_text(enum tone tone, const char *text, struct buf *out)
+void verdict_put_json(enum severity_colour tone, const char *text, struct buf *out)
 {
     static const char *const colours[] = {[TONE_WARNING] = "\x1b[33m", [TONE_BAD] = "\x1b[31m"};
     const bool is_coloured = colours[tone] && terminal_has_colour();
@@ -102,7 +102,7 @@ static bool may_be_starting_up(int code, struct buf *answer)
  * leader. Only `health` keeps waiting for such a node. */
 static bool is_unreached_by_leader(const json_t *status)
 {
-    return !answer_text(status, "role") && !answer_is(status, "state", "forming") &&
+    return !answer_text(status, "role") && !answer_text_equals(status, "state", "forming") &&
            answer_number(json_object_get(status, "process"), "uptime_ms", 0) > PEER_SLOW_CALL_MS;
 }
 
@@ -111,11 +111,11 @@ static bool is_unreached_by_leader(const json_t *status)
 bool await_raftd_startup(struct ctl *ctl, uint32_t timeout_ms)
 {
     const struct admin_request req = {.command = "overview", .timeout_ms = timeout_ms};
-    const mono_ms until = ctl_deadline(min_u32(timeout_ms, START_MS));
+    const mono_ms until = ctl_deadline_in(min_u32(timeout_ms, START_MS));
     struct ctl_error ignored;
 
     for (;;) {
-        json_t *overview = command_query(ctl, "top", req, &ignored);
+        json_t *overview = command_request_by_name(ctl, "top", req, &ignored);
         const json_t *status = json_object_get(overview, "status");
         const bool is_answered = status != NULL;
         const bool is_early = status_is_starting_up(status) && !is_unreached_by_leader(status);
@@ -127,17 +127,17 @@ bool await_raftd_startup(struct ctl *ctl, uint32_t timeout_ms)
     }
 }
 
-int ask_after_startup(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
-                      struct ctl_error *e)
+int request_after_raftd_startup(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
+                                struct ctl_error *e)
 {
-    const int code = command_ask_plain(ctl, inv, answer, e);
+    const int code = command_request_plain(ctl, inv, answer, e);
 
-    if (inv->set[OPT_LOCK] || !may_be_starting_up(code, answer) ||
+    if (inv->given[OPT_LOCK] || !may_be_starting_up(code, answer) ||
         !await_raftd_startup(ctl, command_timeout(ctl, inv))) {
         return code;
     }
     answer->size = 0;
-    return command_ask_plain(ctl, inv, answer, e);
+    return command_request_plain(ctl, inv, answer, e);
 }
 
 /* ---- health ---- */
@@ -167,21 +167,22 @@ const char health_details[] =
     "that has just started.";
 
 /* Prints `out` as a line that is wrapped to the terminal's width, and frees it. */
-static int write_wrapped(const struct ctl *ctl, struct buf *out, struct ctl_error *e)
+static int print_wrapped_line(const struct ctl *ctl, struct buf *out, struct ctl_error *e)
 {
     buf_put_u8(out, '\n');
-    terminal_wrap(out, 0, 2, ctl->json ? 0 : terminal_columns());
-    return ctl_print(out, e);
+    terminal_wrap(out, 0, 2, ctl->prints_json ? 0 : terminal_columns());
+    return ctl_print_and_free(out, e);
 }
 
 /* Returns true if `health` should exit with 0. With --tolerates N, a degraded cluster passes if it
  * tolerates N failures, unless raftd has detected a second cluster. */
-static bool is_good(const struct invocation *inv, const json_t *status, const struct health *h)
+static bool health_check_passes(const struct invocation *inv, const json_t *status,
+                                const struct health *h)
 {
-    if (!inv->set[OPT_TOLERATES] || answer_is_true(status, "two_clusters")) {
+    if (!inv->given[OPT_TOLERATES] || answer_is_true(status, "two_clusters")) {
         return h->status == HEALTH_HEALTHY;
     }
-    return h->status <= HEALTH_DEGRADED && h->tolerates >= inv->number[OPT_TOLERATES];
+    return h->status <= HEALTH_DEGRADED && h->tolerated_failures >= inv->number[OPT_TOLERATES];
 }
 
 static void put_health_json(const json_t *status, struct buf *out)
@@ -191,7 +192,7 @@ static void put_health_json(const json_t *status, struct buf *out)
     (void)json_object_set(reported, "problems", json_object_get(status, "problems"));
     (void)json_object_set(reported, "problems_left_out",
                           json_object_get(status, "problems_left_out"));
-    ctl_put_new_json(reported, out);
+    ctl_put_json_and_free(reported, out);
 }
 
 static int print_health(const struct ctl *ctl, const struct invocation *inv, const json_t *status,
@@ -201,32 +202,33 @@ static int print_health(const struct ctl *ctl, const struct invocation *inv, con
     struct buf out = BUF_INIT;
     struct health h = health_from_status(status, &line);
 
-    if (ctl->json) {
+    if (ctl->prints_json) {
         put_health_json(status, &out);
     } else {
-        tone_put_text(health_tone(status, &h), buf_str(&line), &out);
+        verdict_put_json(health_severity_colour(status, &h), buf_str(&line), &out);
     }
-    int code = write_wrapped(ctl, &out, e);
+    int code = print_wrapped_line(ctl, &out, e);
     buf_done(&line);
-    return code ? code : !is_good(inv, status, &h);
+    return code ? code : !health_check_passes(inv, status, &h);
 }
 
 /* Prints the error `why` as the result of `health`, because scripts and containers read only that
  * line. Returns the exit status 1, or a negative code. */
-static int print_unanswered(const struct ctl *ctl, const struct ctl_error *why, struct ctl_error *e)
+static int print_error_as_health(const struct ctl *ctl, const struct ctl_error *why,
+                                 struct ctl_error *e)
 {
-    const char *name = ctl_code_name(why->code);
+    const char *name = ctl_error_code_name(why->code);
     struct buf out = BUF_INIT;
 
-    if (ctl->json) {
-        ctl_put_new_json(json_pack("{s:s, s:s, s:i, s:n, s:n}", "status", name, "summary",
-                                   why->message, "tolerates", 0, "told_by", "age_ms"),
-                         &out);
+    if (ctl->prints_json) {
+        ctl_put_json_and_free(json_pack("{s:s, s:s, s:i, s:n, s:n}", "status", name, "summary",
+                                        why->message, "tolerates", 0, "told_by", "age_ms"),
+                              &out);
     } else {
-        tone_put_text(TONE_BAD, name, &out);
+        verdict_put_json(TONE_BAD, name, &out);
         terminal_printf(&out, ": %s", why->message);
     }
-    int code = write_wrapped(ctl, &out, e);
+    int code = print_wrapped_line(ctl, &out, e);
     return code ? code : 1;
 }
 
@@ -240,41 +242,42 @@ static const char *reason_to_wait(const struct invocation *inv, const json_t *st
         return "a link between two followers has just gone down, and the cluster tolerates fewer "
                "failures without it";
     }
-    return answer_is_true(health, "service_starting") && !inv->set[OPT_TOLERATES]
+    return answer_is_true(health, "service_starting") && !inv->given[OPT_TOLERATES]
                ? "a service is still starting: raftctl status and raftctl locks show which one"
                : NULL;
 }
 
-static bool has_good_health(const struct invocation *inv, const json_t *status)
+static bool status_passes_health_check(const struct invocation *inv, const json_t *status)
 {
     struct buf line = BUF_INIT;
     const struct health h = health_from_status(status, &line);
 
     buf_done(&line);
-    return is_good(inv, status, &h);
+    return health_check_passes(inv, status, &h);
 }
 
 /* Runs the command `health`. A bad result is printed at once, unless raftd has just started; a good
  * one waits until it is final. */
 int health_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
-    const mono_ms until = ctl_deadline(command_timeout(ctl, inv));
+    const mono_ms until = ctl_deadline_in(command_timeout(ctl, inv));
     struct ctl_error why = {0};
 
     for (;; (void)wait_before_retry(until, POLL_MS)) {
         struct admin_request req = {.timeout_ms = command_timeout(ctl, inv)};
         struct buf answer = BUF_INIT;
 
-        if (command_ask(ctl, command_find(ctl->commands, "status"), &req, &answer, &why)) {
-            return print_unanswered(ctl, &why, e);
+        if (command_request(ctl, command_find(ctl->command_table, "status"), &req, &answer, &why)) {
+            return print_error_as_health(ctl, &why, e);
         }
         json_t *json = answer_parse(&answer);
-        const bool has_time = mono_now_ms() < until, is_passing = has_good_health(inv, json);
+        const bool has_time = mono_now_ms() < until,
+                   is_passing = status_passes_health_check(inv, json);
         const char *question = is_passing ? reason_to_wait(inv, json) : NULL;
         const bool waits = question || (!is_passing && has_time && status_is_starting_up(json));
         const int code = waits  ? 0
                          : json ? print_health(ctl, inv, json, e)
-                                : command_fail_unreadable(ctl, e);
+                                : command_fail_invalid_json(ctl, e);
         json_decref(json);
         buf_done(&answer);
         if (!waits) {
@@ -282,7 +285,7 @@ int health_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *
         }
         if (question && !has_time) {
             (void)ctl_fail(&why, -RD_ETIMEOUT, "%s. Try again in a few seconds", question);
-            return print_unanswered(ctl, &why, e);
+            return print_error_as_health(ctl, &why, e);
         }
     }
 }

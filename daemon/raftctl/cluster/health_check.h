@@ -14,12 +14,12 @@ struct health health_from_status(const json_t *status, struct buf *line);
  * does not repeat the list of problems below it. */
 struct health health_headline_from_status(const json_t *status, struct buf *line);
 
-enum tone { TONE_GOOD, TONE_WARNING, TONE_BAD };
+enum severity_colour { TONE_GOOD, TONE_WARNING, TONE_BAD };
 /* Returns the tone, which selects the colour, for the health line. A critical problem gives
  * TONE_BAD, even if the health status is only "degraded". */
-enum tone health_tone(const json_t *status, const struct health *h);
+enum severity_colour health_severity_colour(const json_t *status, const struct health *h);
 /* Appends a text, in the colour of `tone` if the terminal has colours. */
-void tone_put_text(enum tone tone, const char *text, struct buf *out);
+void verdict_put_json(enum severity_colour tone, const char *text, struct buf *out);
 
 run_fn health_run;
 extern const char health_details[]; /* the long help text of `health` */
@@ -32,6 +32,6 @@ bool status_is_starting_up(const json_t *status);
 bool await_raftd_startup(struct ctl *ctl, uint32_t timeout_ms);
 /* Sends the request of `status`, `members` or `leader`. If the answer is incomplete because raftd
  * has just started, waits with await_raftd_startup() and asks again. */
-call_fn ask_after_startup;
+call_fn request_after_raftd_startup;
 
 #endif

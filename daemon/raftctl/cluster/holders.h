@@ -5,16 +5,16 @@
 #include "client/command.h"
 #include "client/holder_text.h"
 
-fill_fn fill_holder, fill_forget;
+fill_fn fill_holder_request, fill_forget;
 render_fn render_holder, render_forget;
 run_fn holders_watch;
 
 /* Fills `e` with the error for a command that has waited for a holder whose check fails, and that
  * keeps the lock only because no other host is better. Returns the error code. */
-int holder_fail_as_last_resort(const json_t *holder, struct ctl_error *e);
+int holder_fail_check_failing(const json_t *holder, struct ctl_error *e);
 
 /* Prints a note if a write without --force has removed the holder of a lock. Only raftd 0.9.0
  * allows that. */
-void holders_advise_if_removed(struct ctl *ctl, const struct invocation *inv, const json_t *answer);
+void warn_if_holder_removed(struct ctl *ctl, const struct invocation *inv, const json_t *answer);
 
 #endif

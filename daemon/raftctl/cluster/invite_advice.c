@@ -12,7 +12,7 @@
 
 /* Writes the first label of the host's DNS name to `name`, or the placeholder "NAME" if the address
  * has no usable name. */
-static void find_name(const struct host_port *a, char name[UNITS_HOST_SIZE])
+static void guess_short_host_name(const struct host_port *a, char name[UNITS_HOST_SIZE])
 {
     struct addrinfo *list = NULL;
     bool is_known = true;
@@ -37,21 +37,21 @@ static void put_invite_command(const struct admin_request *req, const struct hos
 {
     char name[UNITS_HOST_SIZE];
 
-    find_name(a, name);
+    guess_short_host_name(a, name);
     buf_printf(out, "raftctl invite %s %s%s", name,
-               shell_word(a->port == ENDPOINT_PORT ? a->host : req->address).text,
+               shell_quote_word(a->port == ENDPOINT_PORT ? a->host : req->address).text,
                req->learner ? " --learner" : "");
-    if (req->replaces) {
-        buf_printf(out, " --replace %" PRIu32, req->replaces);
+    if (req->replaced_member_id) {
+        buf_printf(out, " --replace %" PRIu32, req->replaced_member_id);
     }
     buf_printf(out, " | ssh %s 'raftctl join && systemctl enable --now raftd'",
-               shell_operand(a->host).text);
+               shell_quote_operand(a->host).text);
 }
 
-static bool has_tls(struct ctl *ctl)
+static bool cluster_has_tls(struct ctl *ctl)
 {
     json_t *status =
-        command_query(ctl, "status", (struct admin_request){0}, &(struct ctl_error){0});
+        command_request_by_name(ctl, "status", (struct admin_request){0}, &(struct ctl_error){0});
     const bool has = json_is_object(json_object_get(status, "tls"));
 
     json_decref(status);
@@ -64,16 +64,16 @@ int invite_advice_add(struct ctl *ctl, const struct admin_request *req, struct c
     struct host_port a;
 
     if (units_parse_host_port(req->address, &a) ||
-        !(e->facts.lacks_tls || e->code == -RD_EUNREACHABLE)) {
+        !(e->details.new_node_lacks_tls || e->code == -RD_EUNREACHABLE)) {
         return e->code;
     }
     put_invite_command(req, &a, &line);
-    if (e->facts.lacks_tls) {
+    if (e->details.new_node_lacks_tls) {
         (void)ctl_fail(e, e->code,
                        "%s speaks no TLS, and this cluster needs it. Give that host a certificate, "
                        "and add it, with: %s",
                        req->address, buf_str(&line));
-    } else if (has_tls(ctl)) {
+    } else if (cluster_has_tls(ctl)) {
         (void)ctl_fail(e, e->code, "%s. If that host has no certificate yet, add it with: %s",
                        e->message, buf_str(&line));
     } else {

@@ -27,11 +27,11 @@ static bool is_same_holder(const json_t *a, const json_t *b)
            json_equal(json_object_get(a, "lease"), json_object_get(b, "lease"));
 }
 
-static void put_holder(const json_t *holder, struct buf *out)
+static void put_holder_value_and_fence(const json_t *holder, struct buf *out)
 {
     const size_t before = out->size;
 
-    (void)answer_escaped(holder, "value", out);
+    (void)answer_put_escaped(holder, "value", out);
     buf_printf(out, "%s (fence %" PRIu64 ")", out->size > before ? "" : "a client",
                answer_number(holder, "fence", 0));
 }
@@ -40,8 +40,8 @@ static void put_holder(const json_t *holder, struct buf *out)
  * unknown. Returns the text of `out`. */
 static const char *put_holder_location(const json_t *holder, struct buf *out)
 {
-    if (!holder_put_member(holder, out)) {
-        put_holder(holder, out);
+    if (!holder_put_member_name(holder, out)) {
+        put_holder_value_and_fence(holder, out);
     }
     return buf_str(out);
 }
@@ -50,54 +50,57 @@ static const char *put_holder_location(const json_t *holder, struct buf *out)
 
 struct holder_wait {
     struct ctl *ctl;
-    struct blob *name;
-    const json_t *previous;
+    struct blob *lock_name;
+    const json_t *previous_holder;
     /* the intended next holder; NULL if any will do, even before its program runs */
-    const json_t *chosen;
-    json_t *now; /* the current holder, from the last poll; owned */
-    uint64_t began, limit_ms;
-    bool answers_extend_limit; /* each answer of raftd restarts the time limit */
+    const json_t *chosen_successor;
+    json_t *current_holder; /* the current holder, from the last poll; owned */
+    uint64_t wait_began_at, limit_ms;
+    bool answers_restart_timeout; /* each answer of raftd restarts the time limit */
 };
 
-static bool has_left(const struct holder_wait *w)
+static bool has_previous_holder_left(const struct holder_wait *w)
 {
-    return !is_same_holder(w->now, w->previous) || is_same_holder(w->previous, w->chosen);
+    return !is_same_holder(w->current_holder, w->previous_holder) ||
+           is_same_holder(w->previous_holder, w->chosen_successor);
 }
 
 /* Returns true if the chosen candidate holds the lock and is still starting. A holder whose check
  * fails does not count, because it has used up its time and may never become ready. */
-static bool is_starting(const struct holder_wait *w)
+static bool is_successor_starting(const struct holder_wait *w)
 {
-    return is_same_holder(w->now, w->chosen) && json_object_get(w->now, "starting") &&
-           !answer_is_true(w->now, "failing");
+    return is_same_holder(w->current_holder, w->chosen_successor) &&
+           json_object_get(w->current_holder, "starting") &&
+           !answer_is_true(w->current_holder, "failing");
 }
 
 static int poll_holder(struct holder_wait *w, struct ctl_error *e)
 {
-    json_t *now = command_query(w->ctl, "holder", (struct admin_request){.key = w->name}, e);
+    json_t *now =
+        command_request_by_name(w->ctl, "holder", (struct admin_request){.key = w->lock_name}, e);
 
     if (!now && e->code != -RD_ENOT_FOUND) {
         return e->code;
     }
-    json_decref(w->now);
-    w->now = now;
+    json_decref(w->current_holder);
+    w->current_holder = now;
     return 0;
 }
 
-static const char *what_is_awaited(const struct holder_wait *w, struct buf *out)
+static const char *describe_awaited_event(const struct holder_wait *w, struct buf *out)
 {
-    if (has_left(w)) {
+    if (has_previous_holder_left(w)) {
         buf_put_str(out, "the new holder on ");
-        (void)put_holder_location(w->chosen, out);
+        (void)put_holder_location(w->chosen_successor, out);
         buf_put_str(out, " reports that its program is ready");
-    } else if (w->chosen) {
+    } else if (w->chosen_successor) {
         buf_put_str(out, "the program on ");
-        (void)put_holder_location(w->previous, out);
+        (void)put_holder_location(w->previous_holder, out);
         buf_put_str(out, " has stopped");
     } else {
-        put_holder(w->previous, out);
+        put_holder_value_and_fence(w->previous_holder, out);
         buf_printf(out, " has stopped, or its lease of %s has expired",
-                   human_duration_text(answer_number(w->previous, "ttl_ms", 0)).text);
+                   human_duration_text(answer_number(w->previous_holder, "ttl_ms", 0)).text);
     }
     return buf_str(out);
 }
@@ -108,7 +111,7 @@ static void print_wait_phase(const struct holder_wait *w, struct buf *printed)
 {
     struct buf text = BUF_INIT;
 
-    if (strcmp(what_is_awaited(w, &text), buf_str(printed)) != 0) {
+    if (strcmp(describe_awaited_event(w, &text), buf_str(printed)) != 0) {
         ctl_note(w->ctl, "waiting until %s", buf_str(&text));
     }
     buf_done(printed);
@@ -120,16 +123,16 @@ static int fail_with_timeout(const struct holder_wait *w, struct ctl_error *e)
     struct human_text waited = human_duration_text(w->limit_ms);
     struct buf text = BUF_INIT;
 
-    if (w->chosen) {
+    if (w->chosen_successor) {
         (void)ctl_fail(e, -RD_ETIMEOUT,
                        "waited %s until %s. The move continues: see raftctl holder", waited.text,
-                       what_is_awaited(w, &text));
+                       describe_awaited_event(w, &text));
     } else {
         (void)ctl_fail(
             e, -RD_ETIMEOUT,
             "the holder is evicted, and still has the lock after %s. The lock moves when "
             "its lease expires: see raftctl leases %s",
-            waited.text, answer_text(w->previous, "lease"));
+            waited.text, answer_text(w->previous_holder, "lease"));
     }
     buf_done(&text);
     return e->code;
@@ -137,16 +140,18 @@ static int fail_with_timeout(const struct holder_wait *w, struct ctl_error *e)
 
 static int poll_until_moved(struct holder_wait *w, struct buf *printed, struct ctl_error *e)
 {
-    uint64_t deadline = ctl_deadline(w->limit_ms);
+    uint64_t deadline = ctl_deadline_in(w->limit_ms);
 
     for (;;) {
         int code = poll_holder(w, e);
-        uint64_t waited = mono_now_ms() - w->began;
+        uint64_t waited = mono_now_ms() - w->wait_began_at;
 
-        if (code ? !ctl_is_transient(code) : has_left(w) && !is_starting(w)) {
+        if (code ? !ctl_is_transient_error(code)
+                 : has_previous_holder_left(w) && !is_successor_starting(w)) {
             return code;
         }
-        deadline = code == 0 && w->answers_extend_limit ? ctl_deadline(w->limit_ms) : deadline;
+        deadline =
+            code == 0 && w->answers_restart_timeout ? ctl_deadline_in(w->limit_ms) : deadline;
         if (mono_now_ms() >= deadline) {
             return fail_with_timeout(w, e);
         }
@@ -166,10 +171,11 @@ static int await_next_holder(struct holder_wait *w, const struct invocation *inv
 {
     struct buf printed = BUF_INIT;
 
-    w->limit_ms = command_timeout(w->ctl, inv) +
-                  (inv->set[OPT_TIMEOUT] ? 0 : 2 * answer_number(w->previous, "ttl_ms", 0));
-    w->answers_extend_limit = w->chosen && !inv->set[OPT_TIMEOUT];
-    w->now = json_deep_copy(w->previous);
+    w->limit_ms =
+        command_timeout(w->ctl, inv) +
+        (inv->given[OPT_TIMEOUT] ? 0 : 2 * answer_number(w->previous_holder, "ttl_ms", 0));
+    w->answers_restart_timeout = w->chosen_successor && !inv->given[OPT_TIMEOUT];
+    w->current_holder = json_deep_copy(w->previous_holder);
     int code = poll_until_moved(w, &printed, e);
     buf_done(&printed);
     return code;
@@ -181,18 +187,20 @@ int evict_holder(struct ctl *ctl, const struct invocation *inv, struct buf *answ
                  struct ctl_error *e)
 {
     struct admin_request req = {.timeout_ms = command_timeout(ctl, inv)};
-    int code = fill_holder(inv, &req, e);
-    json_t *evicted = code ? NULL : command_ask_json(ctl, inv->command, &req, e);
-    struct holder_wait w = {
-        .ctl = ctl, .name = req.key, .previous = evicted, .began = mono_now_ms()};
+    int code = fill_holder_request(inv, &req, e);
+    json_t *evicted = code ? NULL : command_request_json(ctl, inv->command, &req, e);
+    struct holder_wait w = {.ctl = ctl,
+                            .lock_name = req.key,
+                            .previous_holder = evicted,
+                            .wait_began_at = mono_now_ms()};
 
     code = evicted ? 0 : e->code;
-    if (code == 0 && !inv->set[OPT_NO_WAIT]) {
+    if (code == 0 && !inv->given[OPT_NO_WAIT]) {
         code = await_next_holder(&w, inv, e);
-        (void)json_object_set(evicted, "next", w.now ? w.now : json_null());
+        (void)json_object_set(evicted, "next", w.current_holder ? w.current_holder : json_null());
     }
-    ctl_put_new_json(evicted, answer);
-    json_decref(w.now);
+    ctl_put_json_and_free(evicted, answer);
+    json_decref(w.current_holder);
     admin_request_done(&req);
     return code;
 }
@@ -202,10 +210,10 @@ void render_evict(const struct command_result *r, struct buf *out)
     const json_t *next = json_object_get(r->answer, "next");
 
     buf_put_str(out, "evicted ");
-    put_holder(r->answer, out);
+    put_holder_value_and_fence(r->answer, out);
     if (json_is_object(next)) {
         buf_put_str(out, "; the holder is now ");
-        put_holder(next, out);
+        put_holder_value_and_fence(next, out);
     } else if (next) {
         buf_put_str(out, "; the lock is free");
     } else {
@@ -217,12 +225,12 @@ void render_evict(const struct command_result *r, struct buf *out)
 
 /* ---- step-down and transfer with --lock ---- */
 
-bool move_warn_if_killed(struct ctl *ctl, const struct invocation *inv, struct blob *name,
-                         uint64_t member)
+bool warn_if_holder_was_killed(struct ctl *ctl, const struct invocation *inv, struct blob *name,
+                               uint64_t member)
 {
     struct admin_request req = {
         .command = "lock-history", .key = name, .timeout_ms = command_timeout(ctl, inv)};
-    json_t *history = command_ask_json(ctl, inv->command, &req, &(struct ctl_error){0});
+    json_t *history = command_request_json(ctl, inv->command, &req, &(struct ctl_error){0});
     struct buf lock = BUF_INIT;
     bool was_killed = false;
 
@@ -232,7 +240,7 @@ bool move_warn_if_killed(struct ctl *ctl, const struct invocation *inv, struct b
         }
     }
     if (was_killed) {
-        terminal_escaped(&lock, name->data, name->size);
+        terminal_put_escaped(&lock, name->data, name->size);
         ctl_warn(inv->command->name,
                  "the program under the lock %s did not stop in time, so it was killed with "
                  "SIGKILL, and may have lost unsaved data. If it needs longer, raise --grace of "
@@ -247,7 +255,7 @@ bool move_warn_if_killed(struct ctl *ctl, const struct invocation *inv, struct b
 /* Fills `e` with the error that the chosen candidate does not hold the lock after the move, and
  * returns the code. Its program may have failed at once, or another move may have chosen a
  * different candidate. */
-static int fail_chosen_not_holder(const struct holder_wait *w, struct ctl_error *e)
+static int fail_successor_not_holder(const struct holder_wait *w, struct ctl_error *e)
 {
     struct buf chosen = BUF_INIT, now = BUF_INIT;
 
@@ -255,37 +263,40 @@ static int fail_chosen_not_holder(const struct holder_wait *w, struct ctl_error 
         e, -RD_ETRANSFER_FAILED,
         "the holder has stepped down, but the program on %s has ended before it was ready, or "
         "was passed over: %s%s. raftctl history --lock has the reason",
-        put_holder_location(w->chosen, &chosen),
-        w->now ? "the lock is held on " : "the lock is free",
-        w->now ? put_holder_location(w->now, &now) : "");
+        put_holder_location(w->chosen_successor, &chosen),
+        w->current_holder ? "the lock is held on " : "the lock is free",
+        w->current_holder ? put_holder_location(w->current_holder, &now) : "");
     buf_done(&chosen);
     buf_done(&now);
     return e->code;
 }
 
-static int await_chosen(struct holder_wait *w, const struct invocation *inv, json_t *move,
-                        struct ctl_error *e)
+static int await_chosen_successor(struct holder_wait *w, const struct invocation *inv, json_t *move,
+                                  struct ctl_error *e)
 {
-    w->previous = json_object_get(move, "from");
-    w->chosen = json_object_get(move, "to");
-    int code = w->chosen ? await_next_holder(w, inv, e) : command_fail_unreadable(w->ctl, e);
+    w->previous_holder = json_object_get(move, "from");
+    w->chosen_successor = json_object_get(move, "to");
+    int code =
+        w->chosen_successor ? await_next_holder(w, inv, e) : command_fail_invalid_json(w->ctl, e);
 
-    if (code == 0 && !is_same_holder(w->previous, w->chosen) &&
-        move_warn_if_killed(w->ctl, inv, w->name, answer_number(w->previous, "member", 0))) {
+    if (code == 0 && !is_same_holder(w->previous_holder, w->chosen_successor) &&
+        warn_if_holder_was_killed(w->ctl, inv, w->lock_name,
+                                  answer_number(w->previous_holder, "member", 0))) {
         (void)json_object_set_new(move, "killed", json_true());
     }
-    if (code == 0 && !is_same_holder(w->now, w->chosen)) {
-        code = fail_chosen_not_holder(w, e);
+    if (code == 0 && !is_same_holder(w->current_holder, w->chosen_successor)) {
+        code = fail_successor_not_holder(w, e);
     }
-    if (code == 0 && answer_is_true(w->now, "failing")) {
-        code = holder_fail_as_last_resort(w->now, e);
+    if (code == 0 && answer_is_true(w->current_holder, "failing")) {
+        code = holder_fail_check_failing(w->current_holder, e);
     }
     if (code == 0) {
-        (void)json_object_update(json_object_get(move, "to"), w->now);
+        (void)json_object_update(json_object_get(move, "to"), w->current_holder);
         (void)json_object_del(json_object_get(move, "to"), "starting");
-        (void)json_object_set_new(move, "took_ms", ctl_json_number(mono_now_ms() - w->began));
+        (void)json_object_set_new(move, "took_ms",
+                                  ctl_json_number(mono_now_ms() - w->wait_began_at));
     }
-    json_decref(w->now);
+    json_decref(w->current_holder);
     return code;
 }
 
@@ -293,20 +304,20 @@ int move_lock(struct ctl *ctl, const struct invocation *inv, struct admin_reques
               struct buf *answer, struct ctl_error *e)
 {
     struct command command = *inv->command;
-    struct holder_wait w = {.ctl = ctl, .began = mono_now_ms()};
-    int code = lock_name_read(inv->text[OPT_LOCK], &req->key, e);
+    struct holder_wait w = {.ctl = ctl, .wait_began_at = mono_now_ms()};
+    int code = lock_name_parse(inv->text[OPT_LOCK], &req->key, e);
 
     command.advice_if_unanswered = "The lock may or may not move: see raftctl holder";
     (void)snprintf(req->command, sizeof req->command, "move-lock");
-    req->fence_set = inv->set[OPT_FENCE];
+    req->has_fence = inv->given[OPT_FENCE];
     req->fence = inv->number[OPT_FENCE];
-    json_t *move = code ? NULL : command_ask_json(ctl, &command, req, e);
-    w.name = req->key;
+    json_t *move = code ? NULL : command_request_json(ctl, &command, req, e);
+    w.lock_name = req->key;
     code = move ? 0 : e->code;
-    if (code == 0 && !inv->set[OPT_NO_WAIT]) {
-        code = await_chosen(&w, inv, move, e);
+    if (code == 0 && !inv->given[OPT_NO_WAIT]) {
+        code = await_chosen_successor(&w, inv, move, e);
     }
-    ctl_put_new_json(move, answer);
+    ctl_put_json_and_free(move, answer);
     return code;
 }
 
@@ -315,7 +326,7 @@ void render_lock_move(const struct command_result *r, struct buf *out)
     const json_t *from = json_object_get(r->answer, "from"), *to = json_object_get(r->answer, "to");
     const json_t *took = json_object_get(r->answer, "took_ms");
 
-    terminal_escaped(out, r->inv->text[OPT_LOCK], strlen(r->inv->text[OPT_LOCK]));
+    terminal_put_escaped(out, r->inv->text[OPT_LOCK], strlen(r->inv->text[OPT_LOCK]));
     if (is_same_holder(from, to)) {
         buf_put_str(out, " is held on ");
         (void)put_holder_location(to, out);

@@ -13,7 +13,7 @@ render_fn render_lock_move;
 
 /* Prints a warning and returns true if the last holder of the lock on this member needed SIGKILL to
  * stop. Call it after that holder has released the lock. */
-bool move_warn_if_killed(struct ctl *ctl, const struct invocation *inv, struct blob *name,
-                         uint64_t member);
+bool warn_if_holder_was_killed(struct ctl *ctl, const struct invocation *inv, struct blob *name,
+                               uint64_t member);
 
 #endif

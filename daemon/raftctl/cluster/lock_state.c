@@ -9,11 +9,11 @@
 
 int fill_lock_state(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
 {
-    if (!inv->set[OPT_LOCK]) {
+    if (!inv->given[OPT_LOCK]) {
         return 0;
     }
     memcpy(req->command, "lock-state", sizeof "lock-state");
-    return lock_name_read(inv->text[OPT_LOCK], &req->key, e);
+    return lock_name_parse(inv->text[OPT_LOCK], &req->key, e);
 }
 
 int lock_state_check_name(const struct invocation *inv, struct ctl_error *e)
@@ -25,8 +25,8 @@ int lock_state_check_name(const struct invocation *inv, struct ctl_error *e)
     return code;
 }
 
-int lock_state_watch(struct ctl *ctl, const char *lock, bool is_sidecar, uint64_t *id,
-                     struct ctl_error *e)
+int subscribe_to_lock_or_leader(struct ctl *ctl, const char *lock, bool is_sidecar, uint64_t *id,
+                                struct ctl_error *e)
 {
     struct admin_request req = {.command = "watch", .timeout_ms = (uint32_t)ctl->timeout_ms};
 
@@ -35,7 +35,7 @@ int lock_state_watch(struct ctl *ctl, const char *lock, bool is_sidecar, uint64_
                                      .key = blob_copy(lock, strlen(lock))};
     }
     req.force = !is_sidecar;
-    int code = client_send(ctl->client, &req, ctl_deadline(ctl->timeout_ms), e);
+    int code = client_send(ctl->client, &req, ctl_deadline_in(ctl->timeout_ms), e);
     *id = req.id;
     admin_request_done(&req);
     return code;
@@ -43,18 +43,19 @@ int lock_state_watch(struct ctl *ctl, const char *lock, bool is_sidecar, uint64_
 
 bool lock_state_is_held(const json_t *answer)
 {
-    return answer_is(answer, "state", "held") || answer_is(answer, "state", "starting");
+    return answer_text_equals(answer, "state", "held") ||
+           answer_text_equals(answer, "state", "starting");
 }
 
-void lock_state_put(const json_t *answer, struct buf *out)
+void lock_state_put_text(const json_t *answer, struct buf *out)
 {
     const char *name = answer_text(answer, "member_name");
 
     if (!answer_number(answer, "fence", 0)) {
-        terminal_put_safe(out, answer_or_dash(answer, "reason"));
+        terminal_put_safe(out, answer_text_or_dash(answer, "reason"));
         return;
     }
-    (void)answer_escaped(answer, "value", out);
+    (void)answer_put_escaped(answer, "value", out);
     buf_printf(out, "\tfence %" PRIu64, answer_number(answer, "fence", 0));
     if (answer_number(answer, "member", 0)) {
         buf_printf(out, ", through node %" PRIu64, answer_number(answer, "member", 0));
@@ -62,8 +63,8 @@ void lock_state_put(const json_t *answer, struct buf *out)
     if (name) {
         terminal_printf(out, " (%s)", name);
     }
-    if (!answer_is(answer, "state", "held")) {
-        terminal_printf(out, ", %s", answer_or_dash(answer, "state"));
+    if (!answer_text_equals(answer, "state", "held")) {
+        terminal_printf(out, ", %s", answer_text_or_dash(answer, "state"));
     }
     buf_put_str(out, json_object_get(answer, "paused") ? ", paused" : "");
     buf_put_str(out, answer_is_true(answer, "down") ? ", down" : "");
@@ -74,6 +75,7 @@ int lock_state_require_holder(const json_t *answer, struct ctl_error *e)
     if (answer_number(answer, "fence", 0)) {
         return 0;
     }
-    return ctl_fail(e, answer_is(answer, "state", "free") ? -RD_ENOT_FOUND : -RD_ENO_LEADER, "%s",
-                    answer_or_dash(answer, "reason"));
+    return ctl_fail(e,
+                    answer_text_equals(answer, "state", "free") ? -RD_ENOT_FOUND : -RD_ENO_LEADER,
+                    "%s", answer_text_or_dash(answer, "reason"));
 }

@@ -14,13 +14,13 @@ int lock_state_check_name(const struct invocation *inv, struct ctl_error *e);
 /* Subscribes on ctl->client to the state changes of `lock`, or of the leader if `lock` is NULL.
  * `*id` gets the request's id. If `is_sidecar` is false, raftd serves the stream even when it has
  * reached its limit of sidecars. */
-int lock_state_watch(struct ctl *ctl, const char *lock, bool is_sidecar, uint64_t *id,
-                     struct ctl_error *e);
+int subscribe_to_lock_or_leader(struct ctl *ctl, const char *lock, bool is_sidecar, uint64_t *id,
+                                struct ctl_error *e);
 
 /* true if the lock has a holder that is not stopping or evicted */
 bool lock_state_is_held(const json_t *answer);
 /* appends the state as text, without a newline */
-void lock_state_put(const json_t *answer, struct buf *out);
+void lock_state_put_text(const json_t *answer, struct buf *out);
 /* Returns 0 if the answer shows a holder of the lock, and otherwise a negative code with `e` filled
  * in. */
 int lock_state_require_holder(const json_t *answer, struct ctl_error *e);

@@ -16,10 +16,11 @@ struct member_search {
     struct ctl *ctl;
     const struct command *command;
     const struct admin_request *req;
-    struct cluster_view view;
-    const struct member_view *found[CLUSTER_VIEW_MEMBERS_MAX];
-    uint32_t count;
-    const struct member_view *unknown; /* a member that may match, but cannot be checked */
+    struct cluster_view cluster_view;
+    const struct member_view *matches[CLUSTER_VIEW_MEMBERS_MAX];
+    uint32_t match_count;
+    const struct member_view
+        *unverifiable_member; /* a member that may match, but cannot be checked */
 };
 
 /* ---- Comparing ---- */
@@ -36,7 +37,8 @@ static enum endpoint_match match_by_name(const char *word, const struct member_v
 
 static enum endpoint_match match_by_address(const char *word, const struct member_view *m)
 {
-    return m->address && units_is_spelling_of(word, m->address) ? ENDPOINT_SAME : ENDPOINT_OTHER;
+    return m->address && units_names_address_or_host(word, m->address) ? ENDPOINT_SAME
+                                                                       : ENDPOINT_OTHER;
 }
 
 /* Compares `word` with the member's address by resolving both in DNS. A word without '.' or ':' is
@@ -61,7 +63,7 @@ static bool is_same_host(const char *a, const char *b)
 
 /* Returns true if `word` could be a mistyped reference to this member: with blanks, with an id
  * before it, or with another form of the host. A different port means a different member. */
-static bool resembles(const char *word, const struct member_view *m)
+static bool is_misspelling_of_member(const char *word, const struct member_view *m)
 {
     static const char mapped[] = "::ffff:";
     char text[UNITS_ADDRESS_SIZE];
@@ -82,30 +84,31 @@ static bool resembles(const char *word, const struct member_view *m)
     return is_same_host(host, own.host) || is_same_host(host, m->name ? m->name : "");
 }
 
-/* Adds the members that `matches` accepts to `s->found`, unless an earlier comparison has already
+/* Adds the members that `matches` accepts to `s->matches`, unless an earlier comparison has already
  * found some. */
 static void collect_matches(struct member_search *s, matcher *matches)
 {
-    const uint32_t count = s->count ? 0 : s->view.count;
+    const uint32_t count = s->match_count ? 0 : s->cluster_view.member_count;
 
-    for (const struct member_view *m = s->view.members; m < s->view.members + count; m++) {
-        const enum endpoint_match match = matches(s->req->text, m);
+    for (const struct member_view *m = s->cluster_view.members; m < s->cluster_view.members + count;
+         m++) {
+        const enum endpoint_match match = matches(s->req->text_argument, m);
 
         if (match == ENDPOINT_SAME) {
-            s->found[s->count++] = m;
+            s->matches[s->match_count++] = m;
         } else if (match == ENDPOINT_UNKNOWN) {
-            s->unknown = m;
+            s->unverifiable_member = m;
         }
     }
 }
 
 /* If several members match, drops the one that has the request's new `address`. The new host of a
  * replacement often has the name of the old one. */
-static void drop_newcomer_match(struct member_search *s, const char *address)
+static void drop_new_member_match(struct member_search *s, const char *address)
 {
-    for (uint32_t i = 0; i < s->count && s->count > 1; i++) {
-        if (match_by_address(address, s->found[i]) == ENDPOINT_SAME) {
-            s->found[i] = s->found[--s->count];
+    for (uint32_t i = 0; i < s->match_count && s->match_count > 1; i++) {
+        if (match_by_address(address, s->matches[i]) == ENDPOINT_SAME) {
+            s->matches[i] = s->matches[--s->match_count];
         }
     }
 }
@@ -116,27 +119,27 @@ static json_t *send_request(const struct member_search *s, struct admin_request 
                             struct ctl_error *e)
 {
     req.timeout_ms = s->req->timeout_ms;
-    return command_ask_json(s->ctl, s->command, &req, e);
+    return command_request_json(s->ctl, s->command, &req, e);
 }
 
 /* Fetches the member list with `req`, and collects the members that match by name or address.
- * Callers try `members` before `status`, because `status` includes the leader's claim, which would
- * delay a handover. */
+ * Callers try `members` before `status_json`, because `status_json` includes the leader's claim,
+ * which would delay a handover. */
 static int fetch_and_match(struct member_search *s, struct admin_request req, struct ctl_error *e)
 {
-    cluster_view_set(&s->view, send_request(s, req, e));
-    s->unknown = NULL;
+    cluster_view_set_status(&s->cluster_view, send_request(s, req, e));
+    s->unverifiable_member = NULL;
     collect_matches(s, match_by_name);
     collect_matches(s, match_by_address);
-    return s->view.status ? 0 : e->code;
+    return s->cluster_view.status_json ? 0 : e->code;
 }
 
-static bool means_self(const struct member_search *s)
+static bool argument_names_this_node(const struct member_search *s)
 {
-    const json_t *node = json_object_get(s->view.status, "node");
+    const json_t *node = json_object_get(s->cluster_view.status_json, "node");
 
-    return answer_is(node, "name", s->req->text) ||
-           units_is_spelling_of(s->req->text, answer_or_dash(node, "address"));
+    return answer_text_equals(node, "name", s->req->text_argument) ||
+           units_names_address_or_host(s->req->text_argument, answer_text_or_dash(node, "address"));
 }
 
 /* Repeats the search after a linearizable read, because this node may not know of a new member yet,
@@ -151,45 +154,47 @@ static int match_after_fresh_read(struct member_search *s, struct ctl_error *e)
     if (fetch_and_match(s, (struct admin_request){.command = "status"}, e)) {
         return e->code;
     }
-    if (s->view.is_removed && means_self(s)) {
-        s->unknown = NULL;
+    if (s->cluster_view.is_removed && argument_names_this_node(s)) {
+        s->unverifiable_member = NULL;
         return 0;
     }
     collect_matches(s, match_by_dns);
-    if (s->count || !unread.code) {
+    if (s->match_count || !unread.code) {
         return 0;
     }
     *e = unread;
-    return ctl_fail(e, e->code, "cannot tell whether '%s' is a member: %s", s->req->text,
+    return ctl_fail(e, e->code, "cannot tell whether '%s' is a member: %s", s->req->text_argument,
                     e->message);
 }
 
 static int fail_unresolved(const struct member_search *s, struct ctl_error *e)
 {
-    const char *word = s->req->text;
+    const char *word = s->req->text_argument;
 
-    if (s->count) {
+    if (s->match_count) {
         return ctl_fail(e, -RD_EINVALID,
                         "'%s' fits %" PRIu32 " members, %snodes %" PRIu32 " and %" PRIu32
                         ": give an id instead",
-                        word, s->count, s->count > 2 ? "among them " : "", s->found[0]->id,
-                        s->found[1]->id);
+                        word, s->match_count, s->match_count > 2 ? "among them " : "",
+                        s->matches[0]->id, s->matches[1]->id);
     }
-    if (s->unknown) {
-        return ctl_fail(e, -RD_EINVALID,
-                        "cannot tell whether '%s' is %s at %s, because %s. Give an id instead: see "
-                        "raftctl members",
-                        word, human_node_text(s->unknown->id, s->unknown->name).text,
-                        s->unknown->address ? s->unknown->address : "-",
-                        s->unknown->name ? "a host name cannot be resolved"
+    if (s->unverifiable_member) {
+        return ctl_fail(
+            e, -RD_EINVALID,
+            "cannot tell whether '%s' is %s at %s, because %s. Give an id instead: see "
+            "raftctl members",
+            word, human_name_with_id(s->unverifiable_member->id, s->unverifiable_member->name).text,
+            s->unverifiable_member->address ? s->unverifiable_member->address : "-",
+            s->unverifiable_member->name ? "a host name cannot be resolved"
                                          : "the name of that node is not known here");
     }
-    for (const struct member_view *m = s->view.members;
-         !s->view.is_removed && m < s->view.members + s->view.count; m++) {
-        if (resembles(word, m)) {
+    for (const struct member_view *m = s->cluster_view.members;
+         !s->cluster_view.is_removed && m < s->cluster_view.members + s->cluster_view.member_count;
+         m++) {
+        if (is_misspelling_of_member(word, m)) {
             return ctl_fail(e, -RD_EINVALID,
                             "no member is written '%s'. If you mean %s at %s, give its id", word,
-                            human_node_text(m->id, m->name).text, m->address ? m->address : "-");
+                            human_name_with_id(m->id, m->name).text, m->address ? m->address : "-");
         }
     }
     return ctl_fail(e, -RD_ENOT_FOUND,
@@ -201,20 +206,20 @@ int member_resolve_id(struct ctl *ctl, const struct command *command, struct adm
 {
     struct member_search s = {.ctl = ctl, .command = command, .req = req};
 
-    if (*id || !req->text[0]) {
+    if (*id || !req->text_argument[0]) {
         return 0;
     }
     int code = fetch_and_match(&s, (struct admin_request){.command = "members"}, e);
-    code = code || s.count ? code : match_after_fresh_read(&s, e);
-    if (id == &req->replaces) {
-        drop_newcomer_match(&s, req->address);
+    code = code || s.match_count ? code : match_after_fresh_read(&s, e);
+    if (id == &req->replaced_member_id) {
+        drop_new_member_match(&s, req->address);
     }
-    if (code == 0 && s.count == 1) {
-        *id = s.found[0]->id;
-        req->text[0] = 0;
+    if (code == 0 && s.match_count == 1) {
+        *id = s.matches[0]->id;
+        req->text_argument[0] = 0;
     } else if (code == 0) {
         code = fail_unresolved(&s, e);
     }
-    cluster_view_set(&s.view, NULL);
+    cluster_view_set_status(&s.cluster_view, NULL);
     return code;
 }

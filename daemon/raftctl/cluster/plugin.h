@@ -11,12 +11,12 @@ run_fn plugin_or_health_run;
 
 /* Appends the monitoring plugin's output for an answer to `status`, and returns the plugin's exit
  * status. That is at least WARNING if the cluster tolerates fewer failures than `tolerates`. */
-int plugin_put(const json_t *status, uint64_t tolerates, struct buf *out);
+int plugin_put_check_result(const json_t *status, uint64_t tolerates, struct buf *out);
 
 /* Returns true if the command line has --plugin and the command takes that option. Works on the raw
  * arguments, so that it also recognizes a command line with errors. */
 bool plugin_is_requested(const struct command *command /* or NULL */, char *const *argv);
 /* Prints an error in the format of a monitoring plugin, and returns the plugin's exit status. */
-int plugin_fail(const struct ctl_error *why);
+int plugin_print_error(const struct ctl_error *why);
 
 #endif

@@ -24,7 +24,7 @@ int fill_log_level(const struct invocation *inv, struct admin_request *req, stru
         return ctl_fail(e, -RD_EUSAGE, "'%s' is not one of: error, warning, notice, info, debug",
                         inv->args[0]);
     }
-    (void)snprintf(req->text, sizeof req->text, "%s", log_level_name(level));
+    (void)snprintf(req->text_argument, sizeof req->text_argument, "%s", log_level_name(level));
     return 0;
 }
 
@@ -39,7 +39,7 @@ void render_log_level(const struct command_result *r, struct buf *out)
 
 /* Appends a line with `title` and the comma-separated names in `keys`, or nothing if `keys` is
  * empty. */
-static void put_keys(struct buf *out, const char *title, const json_t *keys)
+static void put_setting_names(struct buf *out, const char *title, const json_t *keys)
 {
     for (size_t i = 0; i < json_array_size(keys); i++) {
         const char *key = json_string_value(json_array_get(keys, i));
@@ -56,8 +56,8 @@ void render_reload(const struct command_result *r, struct buf *out)
     const json_t *changed = json_object_get(r->answer, "changed");
     const json_t *waiting = json_object_get(r->answer, "needs_restart");
 
-    put_keys(out, "changed: ", changed);
-    put_keys(out, "needs a restart: ", waiting);
+    put_setting_names(out, "changed: ", changed);
+    put_setting_names(out, "needs a restart: ", waiting);
     if (json_array_size(changed) == 0) {
         ctl_note(r->ctl, "the configuration is read: %s",
                  json_array_size(waiting) ? "nothing of it can change while raftd runs"
@@ -65,15 +65,15 @@ void render_reload(const struct command_result *r, struct buf *out)
     }
 }
 
-struct pending_keys {
+struct settings_awaiting_restart {
     const json_t *names; /* as SECTION.KEY */
     bool restricts_access;
 };
 
-static void find_access_key(void *pending_keys, const struct config_option_info *info)
+static void flag_if_restricts_access(void *pending_keys, const struct config_option_info *info)
 {
-    struct pending_keys *pending = pending_keys;
-    char name[sizeof info->variable];
+    struct settings_awaiting_restart *pending = pending_keys;
+    char name[sizeof info->env_variable];
 
     (void)snprintf(name, sizeof name, "%s.%s", info->section, info->key);
     ANSWER_FOREACH (each, pending->names) {
@@ -87,15 +87,15 @@ static void find_access_key(void *pending_keys, const struct config_option_info 
  * unnoticed. */
 int exit_status_of_reload(const json_t *answer, struct ctl_error *e)
 {
-    struct pending_keys pending = {json_object_get(answer, "needs_restart"), false};
+    struct settings_awaiting_restart pending = {json_object_get(answer, "needs_restart"), false};
 
     (void)e;
-    config_each_option(find_access_key, &pending);
+    config_each_option(flag_if_restricts_access, &pending);
     return pending.restricts_access;
 }
 
 /* Returns true if raftd has not received this member's hello yet, which has its settings. */
-static bool awaits_hello(const json_t *status, uint64_t id)
+static bool is_member_hello_pending(const json_t *status, uint64_t id)
 {
     bool is_heard = false;
 
@@ -107,29 +107,28 @@ static bool awaits_hello(const json_t *status, uint64_t id)
 
 /* Prints raftd's warnings about settings that differ between the members. It first waits briefly
  * for the new member's hello, because a follower connects to that member only after the change. */
-void advise_of_different_settings(struct ctl *ctl, const struct invocation *inv,
-                                  const json_t *answer)
+void warn_of_different_settings(struct ctl *ctl, const struct invocation *inv, const json_t *answer)
 {
     const uint64_t id = answer_number(answer, "added", answer_number(answer, "id", 0));
-    const mono_ms until = ctl_deadline(HELLO_MS);
+    const mono_ms until = ctl_deadline_in(HELLO_MS);
     struct ctl_error ignored;
     json_t *status = NULL;
 
     do {
         json_decref(status);
-        status = command_query(ctl, "status", (struct admin_request){0}, &ignored);
-    } while (awaits_hello(status, id) && wait_before_retry(until, POLL_MS));
+        status = command_request_by_name(ctl, "status", (struct admin_request){0}, &ignored);
+    } while (is_member_hello_pending(status, id) && wait_before_retry(until, POLL_MS));
     ANSWER_FOREACH (text, json_object_get(json_object_get(status, "health"), "differences")) {
         if (json_is_string(text)) {
-            command_warn(ctl, inv->command, json_string_value(text));
+            command_warn_if_new(ctl, inv->command, json_string_value(text));
         }
     }
     json_decref(status);
 }
 
-void advise_of_newcomer(struct ctl *ctl, const struct invocation *inv, const json_t *answer)
+void warn_about_new_member(struct ctl *ctl, const struct invocation *inv, const json_t *answer)
 {
-    advise_if_silent(ctl, inv, answer);
-    advise_of_different_settings(ctl, inv, answer);
-    advise_of_sites(ctl, inv, answer);
+    warn_if_member_silent(ctl, inv, answer);
+    warn_of_different_settings(ctl, inv, answer);
+    warn_if_site_holds_quorum(ctl, inv, answer);
 }

@@ -11,7 +11,7 @@ int exit_status_of_leader(const json_t *answer, struct ctl_error *e);
 int exit_status_of_is_leader(const json_t *answer, struct ctl_error *e);
 
 /* Appends one line of the output of `watch`, with its newline. */
-void render_watch(const json_t *answer, struct buf *out);
+void render_watch_line(const json_t *answer, struct buf *out);
 
 /* ---- The parts of `status` that `top` shows, too. Each appends whole lines. ---- */
 

@@ -26,10 +26,10 @@ struct backup_download {
     const struct command *command;
     struct backup_writer file;
     struct backup_info backup; /* set when the file is verified */
-    uint64_t request;
-    uint64_t progress_at; /* when to show progress; UINT64_MAX: never */
+    uint64_t request_id;
+    uint64_t next_progress_at; /* when to show progress; UINT64_MAX: never */
     bool has_shown_progress;
-    bool is_unconfirmed; /* no leader has confirmed that the backup has all writes */
+    bool may_lack_writes; /* no leader has confirmed that the backup has all writes */
 };
 
 /* ---- Progress ---- */
@@ -38,16 +38,16 @@ static void show_progress(struct backup_download *t)
 {
     uint64_t now = mono_now_ms();
 
-    if (now >= t->progress_at) {
-        t->progress_at = now + BACKUP_PROGRESS_EVERY_MS;
+    if (now >= t->next_progress_at) {
+        t->next_progress_at = now + BACKUP_PROGRESS_EVERY_MS;
         t->has_shown_progress = true;
-        (void)fprintf(stderr, "\r\033[Kbackup: %" PRIu64 " KiB ...", t->file.bytes / 1024);
+        (void)fprintf(stderr, "\r\033[Kbackup: %" PRIu64 " KiB ...", t->file.bytes_written / 1024);
     }
 }
 
 /* ---- Pieces ---- */
 
-static bool says_unconfirmed(const struct blob *result)
+static bool reply_says_unconfirmed(const struct blob *result)
 {
     json_t *json = json_loadb((const char *)result->data, result->size, 0, NULL);
     const bool is_unconfirmed = json_is_true(json_object_get(json, "unconfirmed"));
@@ -58,31 +58,31 @@ static bool says_unconfirmed(const struct blob *result)
 
 /* Handles one reply to the backup request, and appends its piece to the file. Returns 0, 1 after
  * the last reply, or a negative code. */
-static int take_reply(struct backup_download *t, const struct admin_reply *reply,
-                      struct ctl_error *e)
+static int handle_backup_reply(struct backup_download *t, const struct admin_reply *reply,
+                               struct ctl_error *e)
 {
-    if (client_is_refusal(reply) || (reply->id == t->request && reply->code)) {
+    if (client_is_connection_refusal(reply) || (reply->id == t->request_id && reply->code)) {
         return command_fail_refused(t->command, reply, e);
     }
-    if (reply->id != t->request || !reply->json) {
+    if (reply->id != t->request_id || !reply->json) {
         return ctl_fail(
             e, -RD_EDAEMON,
             "raftd at %s sent an answer that is not part of a backup: is it of the same version?",
-            t->ctl->socket);
+            t->ctl->socket_path);
     }
-    if (!reply->more) {
-        t->is_unconfirmed = says_unconfirmed(reply->json);
+    if (!reply->has_more_replies) {
+        t->may_lack_writes = reply_says_unconfirmed(reply->json);
         return 1;
     }
-    return backup_add(&t->file, reply->json->data, reply->json->size, e);
+    return backup_append_piece(&t->file, reply->json->data, reply->json->size, e);
 }
 
 /* Receives the next reply, and shows progress meanwhile. */
-static int receive(struct backup_download *t, uint64_t deadline, struct admin_reply *reply,
-                   struct ctl_error *e)
+static int receive_with_progress(struct backup_download *t, uint64_t deadline,
+                                 struct admin_reply *reply, struct ctl_error *e)
 {
     for (;;) {
-        uint64_t due = mono_earlier(t->progress_at, deadline);
+        uint64_t due = mono_earlier(t->next_progress_at, deadline);
         int code = client_receive(t->ctl->client, due, reply, e);
         if (code != -RD_ETIMEOUT || mono_now_ms() >= deadline) {
             return code;
@@ -98,13 +98,13 @@ static int download_pieces(struct backup_download *t, struct ctl_error *e)
     const uint64_t timeout_ms = t->ctl->timeout_ms;
     struct admin_request request = {.command = "backup", .timeout_ms = (uint32_t)timeout_ms};
     struct admin_reply reply;
-    int code = client_open(t->ctl->socket, ctl_deadline(timeout_ms), &t->ctl->client, e);
+    int code = client_open(t->ctl->socket_path, ctl_deadline_in(timeout_ms), &t->ctl->client, e);
 
-    code = code ? code : client_send(t->ctl->client, &request, ctl_deadline(timeout_ms), e);
-    t->request = request.id;
-    while (code == 0 &&
-           (code = receive(t, ctl_deadline(timeout_ms + CTL_GRACE_MS), &reply, e)) == 0) {
-        code = take_reply(t, &reply, e);
+    code = code ? code : client_send(t->ctl->client, &request, ctl_deadline_in(timeout_ms), e);
+    t->request_id = request.id;
+    while (code == 0 && (code = receive_with_progress(t, ctl_deadline_in(timeout_ms + CTL_GRACE_MS),
+                                                      &reply, e)) == 0) {
+        code = handle_backup_reply(t, &reply, e);
         admin_reply_done(&reply);
         show_progress(t);
     }
@@ -117,9 +117,9 @@ static int download_backup(struct backup_download *t, const char *path, struct c
 {
     int code = backup_create(&t->file, path, e);
 
-    t->progress_at = !t->ctl->quiet && isatty(STDERR_FILENO)
-                         ? mono_now_ms() + BACKUP_PROGRESS_DELAY_MS
-                         : UINT64_MAX;
+    t->next_progress_at = !t->ctl->quiet && isatty(STDERR_FILENO)
+                              ? mono_now_ms() + BACKUP_PROGRESS_DELAY_MS
+                              : UINT64_MAX;
     code = code ? code : download_pieces(t, e);
     (void)fputs(t->has_shown_progress ? "\r\033[K" : "", stderr);
     return code ? code : backup_verify(&t->file, &t->backup, e);
@@ -129,9 +129,10 @@ static int download_backup(struct backup_download *t, const char *path, struct c
 
 /* Fails if no leader has confirmed that the backup has the latest writes. Call this after the
  * backup is written to `name`, because it may be the last copy of the data. */
-static int check_confirmed(const struct backup_download *t, const char *name, struct ctl_error *e)
+static int check_leader_confirmed(const struct backup_download *t, const char *name,
+                                  struct ctl_error *e)
 {
-    if (!t->is_unconfirmed) {
+    if (!t->may_lack_writes) {
         return 0;
     }
     return ctl_fail(e, -RD_ENOT_CAUGHT_UP,
@@ -143,21 +144,21 @@ static int check_confirmed(const struct backup_download *t, const char *name, st
 
 /* Prints the result of a backup. `removed` is the number of older backups that were deleted, or
  * NULL without --keep. */
-static int print(const struct backup_download *t, const char *name, const uint64_t *removed,
-                 struct ctl_error *e)
+static int print_backup_result(const struct backup_download *t, const char *name,
+                               const uint64_t *removed, struct ctl_error *e)
 {
     struct buf out = BUF_INIT;
 
-    if (t->ctl->json) {
+    if (t->ctl->prints_json) {
         json_t *answer = backup_json(&t->backup);
         if (removed) {
             (void)json_object_set_new(answer, "file", json_string(name));
             (void)json_object_set_new(answer, "removed", ctl_json_number(*removed));
         }
-        ctl_put_new_json(answer, &out);
+        ctl_put_json_and_free(answer, &out);
     } else {
         buf_printf(&out, "%s: ", name);
-        backup_put_text(&t->backup, &out);
+        backup_describe(&t->backup, &out);
         if (removed && *removed) {
             buf_printf(&out, "\nremoved %" PRIu64 " older backup%s", *removed,
                        *removed == 1 ? "" : "s");
@@ -166,35 +167,38 @@ static int print(const struct backup_download *t, const char *name, const uint64
     return ctl_print_result(t->ctl, &out, e);
 }
 
-static int to_file(struct backup_download *t, const char *path, struct ctl_error *e)
+static int back_up_to_file(struct backup_download *t, const char *path, struct ctl_error *e)
 {
     int code = download_backup(t, path, e);
 
     code = code ? code : backup_commit(&t->file, path, e);
-    code = code ? code : check_confirmed(t, path, e);
-    return code ? code : print(t, path, NULL, e);
+    code = code ? code : check_leader_confirmed(t, path, e);
+    return code ? code : print_backup_result(t, path, NULL, e);
 }
 
-static int to_stdout(struct backup_download *t, struct ctl_error *e)
+static int back_up_to_stdout(struct backup_download *t, struct ctl_error *e)
 {
     if (isatty(STDOUT_FILENO)) {
         return ctl_fail(e, -RD_EUSAGE,
                         "standard output is a terminal, and a backup is binary: give a FILE, or "
                         "use a pipe");
     }
-    ctl_protect_output("backup");
+    ctl_make_stdout_private("backup");
     int code = download_backup(t, NULL, e);
     code = code ? code : backup_write_stdout(&t->file, e);
-    code = code ? code : check_confirmed(t, "standard output", e);
-    return code || t->ctl->quiet ? code : print(t, "standard output", NULL, e);
+    code = code ? code : check_leader_confirmed(t, "standard output", e);
+    return code || t->ctl->quiet ? code : print_backup_result(t, "standard output", NULL, e);
 }
 
 /* Takes a backup, and gives it its dated name in the directory of the series. */
-static int add_to_series(struct backup_download *t, struct series *series, struct ctl_error *e)
+static int download_dated_backup(struct backup_download *t, struct backup_series *series,
+                                 struct ctl_error *e)
 {
-    const int code = download_backup(t, buf_str(&series->stem), e);
+    const int code = download_backup(t, buf_str(&series->temporary_prefix), e);
 
-    return code ? code : backup_commit(&t->file, series_name(series, &t->backup.origin.cluster), e);
+    return code ? code
+                : backup_commit(&t->file, series_name_new_backup(series, &t->backup.origin.cluster),
+                                e);
 }
 
 /* Drops the file and the connection, so that another backup can be taken. */
@@ -207,27 +211,27 @@ static void discard_attempt(struct backup_download *t)
 
 /* Removes old backups from a full disk, and tries again. It first takes a backup in memory, which
  * gives the cluster's id and shows that only the disk is at fault. */
-static int add_to_full_series(struct backup_download *t, struct series *series, uint64_t keep,
-                              uint64_t *removed, struct ctl_error *e)
+static int free_space_and_retry(struct backup_download *t, struct backup_series *series,
+                                uint64_t keep, uint64_t *removed, struct ctl_error *e)
 {
     discard_attempt(t);
     int code = download_backup(t, NULL, e);
-    if (code == 0 && t->is_unconfirmed) {
+    if (code == 0 && t->may_lack_writes) {
         return ctl_fail(e, -RD_ENO_SPACE,
                         "%s has no space for a backup, and no older one was removed, because no "
                         "leader has confirmed the new one. Write it to another disk",
-                        series->path);
+                        series->dir_path);
     }
     if (code == 0) {
-        (void)series_name(series, &t->backup.origin.cluster);
-        code = series_make_room(series, keep, removed, e);
+        (void)series_name_new_backup(series, &t->backup.origin.cluster);
+        code = series_free_disk_space(series, keep, removed, e);
     }
     if (code) {
         return code;
     }
-    const uint64_t bytes = t->backup.bytes;
+    const uint64_t bytes = t->backup.file_size;
     discard_attempt(t);
-    code = add_to_series(t, series, e);
+    code = download_dated_backup(t, series, e);
     if (code != -RD_ENO_SPACE) {
         return code;
     }
@@ -239,28 +243,28 @@ static int add_to_full_series(struct backup_download *t, struct series *series, 
     return ctl_fail(e, code,
                     "%s has no space for a backup of %" PRIu64
                     " bytes, and %s removed. There is no new backup. %s",
-                    series->path, bytes, gone,
+                    series->dir_path, bytes, gone,
                     keep > 2 ? "Lower --keep, or free space there"
                              : "Free space there: the newest intact backup always stays");
 }
 
-static int to_series(struct backup_download *t, const char *directory, uint64_t keep,
-                     struct ctl_error *e)
+static int back_up_with_rotation(struct backup_download *t, const char *directory, uint64_t keep,
+                                 struct ctl_error *e)
 {
-    struct series series;
+    struct backup_series series;
     uint64_t removed = 0;
     int code = series_open(&series, directory, e);
 
     if (code) {
         return code;
     }
-    code = add_to_series(t, &series, e);
+    code = download_dated_backup(t, &series, e);
     if (code == -RD_ENO_SPACE) {
-        code = add_to_full_series(t, &series, keep, &removed, e);
+        code = free_space_and_retry(t, &series, keep, &removed, e);
     }
-    code = code ? code : check_confirmed(t, buf_str(&series.file), e);
-    code = code ? code : series_trim(&series, keep, &removed, e);
-    code = code ? code : print(t, buf_str(&series.file), &removed, e);
+    code = code ? code : check_leader_confirmed(t, buf_str(&series.new_backup_path), e);
+    code = code ? code : series_delete_old_backups(&series, keep, &removed, e);
+    code = code ? code : print_backup_result(t, buf_str(&series.new_backup_path), &removed, e);
     backup_close(&t->file); /* while the directory is locked */
     series_close(&series);
     return code;
@@ -271,9 +275,9 @@ static int to_series(struct backup_download *t, const char *directory, uint64_t 
 /* Reports a step of the backup to raftd with `note-backup`, and waits briefly for the answer, on
  * which the backup does not depend. Returns false if raftd has refused the request, because it does
  * not know it or this user is unprivileged. */
-static bool report_step(const struct ctl *ctl, const char *step, const char *why)
+static bool report_status_to_raftd(const struct ctl *ctl, const char *step, const char *why)
 {
-    const uint64_t deadline = ctl_deadline(min_u64(ctl->timeout_ms, REPORT_WAIT_MS));
+    const uint64_t deadline = ctl_deadline_in(min_u64(ctl->timeout_ms, REPORT_WAIT_MS));
     struct admin_request request = {.command = "note-backup",
                                     .timeout_ms = SERIES_MS,
                                     .value = why ? blob_copy(why, strlen(why)) : NULL};
@@ -282,8 +286,8 @@ static bool report_step(const struct ctl *ctl, const char *step, const char *why
     struct ctl_error ignored;
     bool is_refused = false;
 
-    (void)snprintf(request.text, sizeof request.text, "%s", step);
-    if (client_open(ctl->socket, deadline, &client, &ignored) == 0 &&
+    (void)snprintf(request.text_argument, sizeof request.text_argument, "%s", step);
+    if (client_open(ctl->socket_path, deadline, &client, &ignored) == 0 &&
         client_send(client, &request, deadline, &ignored) == 0 &&
         client_receive(client, deadline, &reply, &ignored) == 0) {
         is_refused = reply.code == -RD_EPERMISSION || reply.code == -RD_EINVALID;
@@ -294,26 +298,28 @@ static bool report_step(const struct ctl *ctl, const char *step, const char *why
     return !is_refused;
 }
 
-static int forget_series(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+static int clear_backup_results(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
-    struct admin_request request = {
-        .command = "note-backup", .text = "given-up", .timeout_ms = (uint32_t)ctl->timeout_ms};
+    struct admin_request request = {.command = "note-backup",
+                                    .text_argument = "given-up",
+                                    .timeout_ms = (uint32_t)ctl->timeout_ms};
     struct buf out = BUF_INIT;
 
-    if (inv->args_count || inv->set[OPT_KEEP_NEWEST]) {
+    if (inv->args_count || inv->given[OPT_KEEP_NEWEST]) {
         return ctl_fail(e, -RD_EUSAGE, "--forget makes no backup, so it takes no FILE or --keep");
     }
-    const int code = command_ask(ctl, inv->command, &request, NULL, e);
+    const int code = command_request(ctl, inv->command, &request, NULL, e);
     if (code) {
         return code;
     }
-    buf_put_str(&out, ctl->json ? "{}" : "this member has forgotten the results of its backups");
+    buf_put_str(&out,
+                ctl->prints_json ? "{}" : "this member has forgotten the results of its backups");
     return ctl_print_result(ctl, &out, e);
 }
 
 /* ---- The forms of the command ---- */
 
-bool backup_streams(const struct invocation *inv)
+bool backup_goes_to_stdout(const struct invocation *inv)
 {
     return inv->command && inv->command->run == backup_run && inv->args_count &&
            strcmp(inv->args[0], "-") == 0;
@@ -328,12 +334,12 @@ static int back_up(struct ctl *ctl, const struct invocation *inv, struct ctl_err
     if (!path[0]) {
         return ctl_fail(e, -RD_EUSAGE, "the name of the FILE is empty");
     }
-    if (keep && ctl->stdout_is_data) {
+    if (keep && ctl->stdout_carries_backup) {
         return ctl_fail(e, -RD_EUSAGE, "--keep needs a directory, and - is standard output");
     }
-    int code = ctl->stdout_is_data ? to_stdout(&t, e)
-               : keep              ? to_series(&t, path, keep, e)
-                                   : to_file(&t, path, e);
+    int code = ctl->stdout_carries_backup ? back_up_to_stdout(&t, e)
+               : keep                     ? back_up_with_rotation(&t, path, keep, e)
+                                          : back_up_to_file(&t, path, e);
     backup_close(&t.file);
     backup_done(&t.backup);
     return code;
@@ -341,16 +347,16 @@ static int back_up(struct ctl *ctl, const struct invocation *inv, struct ctl_err
 
 int backup_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
-    if (inv->set[OPT_FORGET]) {
-        return forget_series(ctl, inv, e);
+    if (inv->given[OPT_FORGET]) {
+        return clear_backup_results(ctl, inv, e);
     }
-    const bool is_reported =
-        inv->set[OPT_KEEP_NEWEST] && !ctl->stdout_is_data && report_step(ctl, "begun", NULL);
+    const bool is_reported = inv->given[OPT_KEEP_NEWEST] && !ctl->stdout_carries_backup &&
+                             report_status_to_raftd(ctl, "begun", NULL);
     const int code = back_up(ctl, inv, e);
 
     if (is_reported) {
         client_close(&ctl->client); /* raftd may have no slot for a second connection */
-        (void)report_step(ctl, code ? "failed" : "succeeded", code ? e->message : NULL);
+        (void)report_status_to_raftd(ctl, code ? "failed" : "succeeded", code ? e->message : NULL);
     }
     return code;
 }

@@ -18,11 +18,11 @@
 
 /* Listens on the node's port for as long as a member may take to dial its address, and fails if a
  * raftd connects. Succeeds if the port cannot be opened. */
-int callers_listen(const struct ctl *ctl, const struct host_port *listen, const char *address,
-                   struct ctl_error *e);
+int callers_check_none_dial_in(const struct ctl *ctl, const struct host_port *listen,
+                               const char *address, struct ctl_error *e);
 
 /* Fails if the local raftd, which has the node's port, has been dialled by a cluster's member. It
  * first waits until that raftd has run long enough to notice. */
-int callers_ask_raftd(struct ctl *ctl, struct ctl_error *e);
+int callers_check_via_raftd(struct ctl *ctl, struct ctl_error *e);
 
 #endif

@@ -17,8 +17,8 @@
 
 enum { REASON_SIZE = 4096 };
 
-struct child_result { /* memory that the child writes and the parent reads */
-    bool done;        /* the job has returned */
+struct child_result {      /* memory that the child writes and the parent reads */
+    bool has_job_returned; /* the job has returned */
     int code;
     char reason[REASON_SIZE]; /* the first error that the child has logged */
     uint8_t answer[];
@@ -26,9 +26,9 @@ struct child_result { /* memory that the child writes and the parent reads */
 
 /* ---- The child ---- */
 
-static char *logged_reason; /* for keep_reason(), which gets no argument */
+static char *logged_reason; /* for capture_first_logged_error(), which gets no argument */
 
-static void put_field(const struct log_field *f, struct buf *out)
+static void put_log_field(const struct log_field *f, struct buf *out)
 {
     if (f->kind == LOG_KIND_STR) {
         buf_printf(out, "%s %s", f->key, f->text);
@@ -41,7 +41,7 @@ static void put_field(const struct log_field *f, struct buf *out)
 
 /* Log handler that stores the first error as "message (key value, key value): advice". It skips the
  * fields `error` and `free_bytes`, because `cause` already explains them. */
-static void keep_reason(const char *message, va_list args)
+static void capture_first_logged_error(const char *message, va_list args)
 {
     struct buf details = BUF_INIT;
     const char *advice = "";
@@ -56,7 +56,7 @@ static void keep_reason(const char *message, va_list args)
             advice = f.text;
         } else {
             buf_put_str(&details, details.size ? ", " : " (");
-            put_field(&f, &details);
+            put_log_field(&f, &details);
         }
     }
     if (!logged_reason[0]) {
@@ -66,7 +66,7 @@ static void keep_reason(const char *message, va_list args)
     buf_done(&details);
 }
 
-static void become_owner(const char *data_dir)
+static void switch_to_data_dir_owner(const char *data_dir)
 {
     struct stat st;
 
@@ -78,20 +78,20 @@ static void become_owner(const char *data_dir)
     }
 }
 
-[[noreturn]] static void run(const char *data_dir, child_job *job, const void *arg,
-                             struct child_result *shared, int stderr_fd)
+[[noreturn]] static void run_job_and_exit(const char *data_dir, child_job *job, const void *arg,
+                                          struct child_result *shared, int stderr_fd)
 {
     if (dup2(stderr_fd, STDERR_FILENO) < 0) {
         _exit(1);
     }
-    become_owner(data_dir);
+    switch_to_data_dir_owner(data_dir);
     log_set_level(LOG_ERROR); /* a warning is not the reason of a failure */
     logged_reason = shared->reason;
-    log_divert(keep_reason);
+    log_divert_to_callback(capture_first_logged_error);
     last_words_set_program("");
-    store_offline_begin();
+    store_offline_set_cli_mode();
     shared->code = job(arg, shared->answer);
-    shared->done = true;
+    shared->has_job_returned = true;
     _exit(0);
 }
 
@@ -99,12 +99,12 @@ static void become_owner(const char *data_dir)
 
 /* Appends the first error that the child has logged, or else how it has ended. A child that exits
  * from a signal handler cannot log, and writes its last words to stderr. */
-static void read_reason(int stderr_fd, const struct child_result *shared, int status,
-                        struct buf *out)
+static void read_failure_reason(int stderr_fd, const struct child_result *shared, int status,
+                                struct buf *out)
 {
     char words[REASON_SIZE] = "";
 
-    if (shared->reason[0] || shared->done) {
+    if (shared->reason[0] || shared->has_job_returned) {
         buf_printf(out, "%.*s", REASON_SIZE, shared->reason);
     } else if (WIFSIGNALED(status)) {
         buf_printf(out, "the files are damaged: signal %d ended the process that read them",
@@ -133,13 +133,13 @@ int child_run(const char *data_dir, child_job *job, const void *arg, void *answe
         return -errno;
     }
     if (pid == 0) {
-        run(data_dir, job, arg, shared, stderr_fd);
+        run_job_and_exit(data_dir, job, arg, shared, stderr_fd);
     }
     int status = 0;
     (void)TEMP_FAILURE_RETRY(waitpid(pid, &status, 0));
     bool is_full = WIFEXITED(status) && WEXITSTATUS(status) == RD_EXIT_DISK_FULL;
-    int code = shared->done ? shared->code : is_full ? -RD_EDISK_FULL : -RD_ECORRUPT;
-    read_reason(stderr_fd, shared, status, reason);
+    int code = shared->has_job_returned ? shared->code : is_full ? -RD_EDISK_FULL : -RD_ECORRUPT;
+    read_failure_reason(stderr_fd, shared, status, reason);
     if (answer_size) {
         memcpy(answer, shared->answer, answer_size);
     }
@@ -148,16 +148,16 @@ int child_run(const char *data_dir, child_job *job, const void *arg, void *answe
     return code;
 }
 
-int child_fail(struct ctl_error *e, int code, struct buf *reason)
+int child_set_error(struct ctl_error *e, int code, struct buf *reason)
 {
     static const struct {
-        int code, shown;
+        int code, reported_code;
     } shown[] = {{-RD_ECONFIG, -RD_EINVALID},     {-RD_ECORRUPT, -RD_EINVALID},
                  {-RD_EFORMAT, -RD_EINVALID},     {-RD_EDISK, -RD_EINVALID},
                  {-RD_EDISK_FULL, -RD_ENO_SPACE}, {-RD_EMAP_FULL, -RD_ENO_SPACE}};
 
     for (size_t i = 0; i < sizeof shown / sizeof shown[0]; i++) {
-        code = code == shown[i].code ? shown[i].shown : code;
+        code = code == shown[i].code ? shown[i].reported_code : code;
     }
     return ctl_fail(e, code, "%s", reason->size ? buf_str(reason) : err_text(code));
 }

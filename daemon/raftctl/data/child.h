@@ -23,6 +23,6 @@ int child_run(const char *data_dir, child_job *job, const void *arg, void *answe
 
 /* Sets the error from the code and the reason of child_run(), mapping the code to one that
  * raftctl(1) documents. Returns the mapped code. */
-int child_fail(struct ctl_error *e, int code, struct buf *reason);
+int child_set_error(struct ctl_error *e, int code, struct buf *reason);
 
 #endif

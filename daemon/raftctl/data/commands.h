@@ -16,6 +16,6 @@ extern const char backup_details[], restore_details[], check_details[], recover_
 
 /* Returns true if the command line, which may be invalid, is `backup -` and so writes the backup to
  * standard output. */
-bool backup_streams(const struct invocation *inv);
+bool backup_goes_to_stdout(const struct invocation *inv);
 
 #endif

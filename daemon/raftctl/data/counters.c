@@ -19,13 +19,13 @@
 #define SHORT_SINCE_MS UINT64_C(1767225600000) /* 2026-01-01 00:00 UTC */
 #define SHORT_PER_MS 100
 
-static uint64_t short_revision(uint64_t ms)
+static uint64_t short_revision_from_clock(uint64_t ms)
 {
     return ms > SHORT_SINCE_MS ? (ms - SHORT_SINCE_MS) * SHORT_PER_MS : 0;
 }
 
-static int check(const char *name, uint64_t chosen, uint64_t stored, uint64_t max,
-                 struct ctl_error *e)
+static int check_counter_range(const char *name, uint64_t chosen, uint64_t stored, uint64_t max,
+                               struct ctl_error *e)
 {
     if (chosen > max) {
         return ctl_fail(e, -RD_EINVALID,
@@ -42,7 +42,7 @@ static int check(const char *name, uint64_t chosen, uint64_t stored, uint64_t ma
     return 0;
 }
 
-static int check_short(uint64_t chosen, uint64_t stored, struct ctl_error *e)
+static int check_short_revision(uint64_t chosen, uint64_t stored, struct ctl_error *e)
 {
     if (stored >= SHORT_MAX) {
         return ctl_fail(e, -RD_EINVALID,
@@ -74,25 +74,27 @@ struct counters_options counters_read_options(const struct invocation *inv)
 {
     return (struct counters_options){.revision = options_number(inv, OPT_REVISION, 0),
                                      .term = options_number(inv, OPT_TERM, 0),
-                                     .is_short =
-                                         inv->set[OPT_REVISION] && !inv->number[OPT_REVISION]};
+                                     .wants_short_revision =
+                                         inv->given[OPT_REVISION] && !inv->number[OPT_REVISION]};
 }
 
 int counters_choose(const struct counters_options *wish, const struct counters_stored *stored,
-                    struct counters *out, struct ctl_error *e)
+                    struct revision_and_term *out, struct ctl_error *e)
 {
     const uint64_t ms = mono_wall_ms();
     int code = 0;
 
-    *out = (struct counters){.revision = wish->revision, .term = wish->term ? wish->term : ms / 10};
-    if (!wish->revision && !wish->is_short &&
-        (stored->revision >= SHORT_MAX || release_chose_long_revisions(stored->version))) {
+    *out = (struct revision_and_term){.revision = wish->revision,
+                                      .term = wish->term ? wish->term : ms / 10};
+    if (!wish->revision && !wish->wants_short_revision &&
+        (stored->revision >= SHORT_MAX || release_chose_long_revisions(stored->raftd_version))) {
         out->revision = ms * 1000;
-        out->could_be_short = stored->revision < SHORT_MAX;
+        out->could_use_short_revision = stored->revision < SHORT_MAX;
     } else if (!wish->revision) {
-        out->revision = short_revision(ms);
-        code = check_short(out->revision, stored->revision, e);
+        out->revision = short_revision_from_clock(ms);
+        code = check_short_revision(out->revision, stored->revision, e);
     }
-    code = code ? code : check("revision", out->revision, stored->revision, REVISION_MAX, e);
-    return code ? code : check("term", out->term, stored->term, TERM_MAX, e);
+    code = code ? code
+                : check_counter_range("revision", out->revision, stored->revision, REVISION_MAX, e);
+    return code ? code : check_counter_range("term", out->term, stored->term, TERM_MAX, e);
 }

@@ -8,10 +8,10 @@
 
 struct leased_search {
     struct leased_keys *found;
-    bool wants_candidates;
+    bool wants_lock_candidates;
 };
 
-static void copy_name(const struct state_kv *kv, char name[LEASED_NAME_SIZE])
+static void copy_printable_key(const struct state_kv *kv, char name[LEASED_NAME_SIZE])
 {
     const bool is_long = kv->key_size > LEASED_NAME_BYTES;
     const size_t size = is_long ? LEASED_NAME_BYTES : kv->key_size;
@@ -26,21 +26,21 @@ static bool count_key(void *arg, const struct state_kv *kv)
     const struct leased_search *search = arg;
     struct leased_keys *l = search->found;
 
-    if (kv->lease == 0 || (state_candidate_prefix(kv) > 0) != search->wants_candidates) {
+    if (kv->lease == 0 || (state_candidate_prefix_size(kv) > 0) != search->wants_lock_candidates) {
         return true;
     }
     l->count++;
     if (l->names_count < LEASED_NAMES_MAX) {
-        copy_name(kv, l->names[l->names_count++]);
+        copy_printable_key(kv, l->names[l->names_count++]);
     }
     return true;
 }
 
-void leased_find(const struct state *s, struct leased_keys *out)
+void leased_collect_keys(const struct state *s, struct leased_keys *out)
 {
     *out = (struct leased_keys){0};
-    state_each(s, NULL, 0, NULL, 0, count_key, &(struct leased_search){out, false});
-    state_each(s, NULL, 0, NULL, 0, count_key, &(struct leased_search){out, true});
+    state_each_key(s, NULL, 0, NULL, 0, count_key, &(struct leased_search){out, false});
+    state_each_key(s, NULL, 0, NULL, 0, count_key, &(struct leased_search){out, true});
 }
 
 static bool may_name_leader(const struct state_kv *kv)
@@ -49,7 +49,7 @@ static bool may_name_leader(const struct state_kv *kv)
     const size_t size = kv->key_size, start = strlen(drbd), end = strlen(lavinmq);
 
     if (kv->lease) {
-        return state_candidate_prefix(kv) == 0;
+        return state_candidate_prefix_size(kv) == 0;
     }
     return (size > start && memcmp(kv->key, drbd, start) == 0) ||
            (size > end && memcmp(kv->key + size - end, lavinmq, end) == 0);
@@ -60,14 +60,14 @@ static bool find_outdated_key(void *name, const struct state_kv *kv)
     if (!may_name_leader(kv)) {
         return true;
     }
-    copy_name(kv, name);
+    copy_printable_key(kv, name);
     return false;
 }
 
-bool leased_find_outdated(const struct state *s, char name[LEASED_NAME_SIZE])
+bool leased_find_stale_leader_key(const struct state *s, char name[LEASED_NAME_SIZE])
 {
     name[0] = 0;
-    state_each(s, NULL, 0, NULL, 0, find_outdated_key, name);
+    state_each_key(s, NULL, 0, NULL, 0, find_outdated_key, name);
     return name[0] != 0;
 }
 

@@ -20,12 +20,12 @@ struct leased_keys { /* plain data, so a child can answer with it */
 
 /* Counts the keys that have a lease, and collects the first names. The keys of lock candidates come
  * last, because their eviction makes them harmless. */
-void leased_find(const struct state *s, struct leased_keys *out);
+void leased_collect_keys(const struct state *s, struct leased_keys *out);
 
 /* Finds a key from which an application could choose a leader that has outdated data. That is a key
  * with a lease that belongs to no lock, or the record in which LavinMQ or the barrier for DRBD
  * keeps its current hosts. Returns false if there is none. */
-bool leased_find_outdated(const struct state *s, char name[LEASED_NAME_SIZE]);
+bool leased_find_stale_leader_key(const struct state *s, char name[LEASED_NAME_SIZE]);
 
 /* Appends lines that name the leased keys and point to the steps in the manual. Each line begins
  * with a newline. `are_stopped` means that the user has confirmed that the applications are

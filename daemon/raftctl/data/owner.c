@@ -11,14 +11,14 @@
 
 #define SERVICE_USER "raftd"
 
-struct data_owner owner_caller(void)
+struct data_owner owner_current_user(void)
 {
     return (struct data_owner){.user = geteuid(), .group = getegid()};
 }
 
-struct data_owner owner_of(const char *data_dir)
+struct data_owner owner_for_data_dir(const char *data_dir)
 {
-    struct data_owner o = owner_caller();
+    struct data_owner o = owner_current_user();
     struct account found;
     struct stat st;
     int code;
@@ -29,12 +29,12 @@ struct data_owner owner_of(const char *data_dir)
     if (stat(data_dir, &st) == 0 && st.st_uid != 0) {
         o = (struct data_owner){.user = st.st_uid, .group = st.st_gid};
         (void)snprintf(o.name, sizeof o.name, "%u", (unsigned)o.user);
-        code = accounts_user(NULL, o.user, &found);
+        code = accounts_find_user(NULL, o.user, &found);
     } else {
-        code = accounts_user(SERVICE_USER, 0, &found);
+        code = accounts_find_user(SERVICE_USER, 0, &found);
     }
     if (code == 0) {
-        o = (struct data_owner){.user = found.user, .group = found.group};
+        o = (struct data_owner){.user = found.uid, .group = found.gid};
         (void)snprintf(o.name, sizeof o.name, "%.*s", (int)sizeof o.name - 1, found.name);
     }
     return o;

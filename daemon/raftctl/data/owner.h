@@ -12,12 +12,12 @@ struct data_owner {
     char name[64]; /* "" if the user is the caller */
 };
 
-struct data_owner owner_caller(void);
+struct data_owner owner_current_user(void);
 
 /* Returns the user that raftd will run as. For a normal caller, that is the caller. For root, it is
  * the owner of the data directory unless that is root, else the user raftd if it exists, else
  * root. */
-struct data_owner owner_of(const char *data_dir);
+struct data_owner owner_for_data_dir(const char *data_dir);
 
 /* Returns true if the user may access the path with `mode`, as in access(). For a path that does
  * not exist, it returns whether the user may enter its last existing directory. */

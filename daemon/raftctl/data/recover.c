@@ -24,33 +24,33 @@ struct survivor {
 struct recover_request {
     const char *data_dir;
     bool force;
-    struct counters_options wish;
+    struct counters_options counter_options;
     uint32_t count;
-    struct survivor members[RAFT_VOTERS_MAX];
+    struct survivor survivors[RAFT_VOTERS_MAX];
 };
 
 struct recover_plan { /* the answer of the child */
     struct dir_summary summary;
-    struct raft_membership after;
-    struct counters numbers;
-    struct leased_keys leased;
-    struct ctl_error refused; /* code 0: the recovery is possible */
+    struct raft_membership new_membership;
+    struct revision_and_term counters;
+    struct leased_keys leased_keys;
+    struct ctl_error error; /* code 0: the recovery is possible */
 };
 
 /* ---- Arguments ---- */
 
-static const struct survivor *listed(const struct recover_request *a, raft_id id)
+static const struct survivor *find_survivor(const struct recover_request *a, raft_id id)
 {
     for (uint32_t i = 0; i < a->count; i++) {
-        if (a->members[i].id == id) {
-            return &a->members[i];
+        if (a->survivors[i].id == id) {
+            return &a->survivors[i];
         }
     }
     return NULL;
 }
 
 /* Parses one item of --members, "3" or "3@10.0.0.3:7400", and adds it to the survivors. */
-static int add_member(struct recover_request *a, char *text, struct ctl_error *e)
+static int parse_survivor(struct recover_request *a, char *text, struct ctl_error *e)
 {
     char *address = text + strspn(text, " "); /* allows "1, 3" */
     const char *number = strsep(&address, "@");
@@ -62,14 +62,14 @@ static int add_member(struct recover_request *a, char *text, struct ctl_error *e
                         "and ID@HOST:PORT for one that has moved. raftctl check shows the ids",
                         number);
     }
-    if (listed(a, (raft_id)id)) {
+    if (find_survivor(a, (raft_id)id)) {
         return ctl_fail(e, -RD_EUSAGE, "--members: node %" PRIu64 " is listed twice", id);
     }
     if (a->count == RAFT_VOTERS_MAX) {
         return ctl_fail(e, -RD_EUSAGE, "--members: a cluster has at most %d voters",
                         RAFT_VOTERS_MAX);
     }
-    struct survivor *s = &a->members[a->count++];
+    struct survivor *s = &a->survivors[a->count++];
     s->id = (raft_id)id;
     return address ? changes_parse_address(address, s->address, e) : 0;
 }
@@ -81,7 +81,7 @@ static int parse_members(const char *list, struct recover_request *a, struct ctl
     int code = 0;
 
     while (code == 0 && next) {
-        code = add_member(a, strsep(&next, ","), e);
+        code = parse_survivor(a, strsep(&next, ","), e);
     }
     mem_free(text);
     return code;
@@ -105,10 +105,10 @@ static const char *put_members(const struct raft_membership *m,
     return buf_str(out);
 }
 
-static int check_data(const struct recover_request *a, const struct dir_summary *l,
-                      struct ctl_error *e)
+static int check_data_is_recoverable(const struct recover_request *a, const struct dir_summary *l,
+                                     struct ctl_error *e)
 {
-    raft_id id = l->found.id;
+    raft_id id = l->store_info.id;
 
     if (l->state_is_bad && !dir_summary_has_whole_log(l)) {
         return ctl_fail(
@@ -116,7 +116,7 @@ static int check_data(const struct recover_request *a, const struct dir_summary 
             "the state on disk is damaged and the log does not hold all entries (raftctl "
             "check says more): recover from another survivor, or restore a backup");
     }
-    if (dir_summary_member(l)) {
+    if (dir_summary_own_member(l)) {
         return 0;
     }
     if (!l->has_membership) {
@@ -125,23 +125,23 @@ static int check_data(const struct recover_request *a, const struct dir_summary 
                         ", is in no cluster: recover from the data of a member",
                         a->data_dir, id);
     }
-    if (dir_summary_removed_at(l)) {
+    if (dir_summary_removal_index(l)) {
         return ctl_fail(e, -RD_EREMOVED,
                         "node %" PRIu32 ", whose data is in %s, was removed from the cluster by "
                         "entry %" PRIu64 ": recover from the data of a member",
-                        id, a->data_dir, dir_summary_removed_at(l));
+                        id, a->data_dir, dir_summary_removal_index(l));
     }
     return ctl_fail(e, -RD_EUNCONFIGURED,
                     "node %" PRIu32 ", whose data is in %s, is not in the newest membership it "
                     "has (entry %" PRIu64 "): recover from the data of a member",
-                    id, a->data_dir, l->found.membership_index);
+                    id, a->data_dir, l->store_info.membership_index);
 }
 
 /* Fails unless each node of --members is a member that has joined, and this node is among them. */
-static int check_listed(const struct recover_request *a, const struct dir_summary *l,
-                        struct ctl_error *e)
+static int check_survivors(const struct recover_request *a, const struct dir_summary *l,
+                           struct ctl_error *e)
 {
-    for (const struct survivor *s = a->members; s < a->members + a->count; s++) {
+    for (const struct survivor *s = a->survivors; s < a->survivors + a->count; s++) {
         const struct raft_member *member = membership_find(&l->membership, s->id);
         if (!member) {
             struct buf all = BUF_INIT;
@@ -151,52 +151,52 @@ static int check_listed(const struct recover_request *a, const struct dir_summar
             buf_done(&all);
             return e->code;
         }
-        if (membership_is_invitation(&member->store)) {
+        if (membership_is_invitation(&member->store_id)) {
             return ctl_fail(e, -RD_EINVALID,
                             "node %" PRIu32 " is only invited, so it cannot vote: leave it out of "
                             "--members, and invite it again afterwards",
                             member->id);
         }
     }
-    if (!listed(a, l->found.id)) {
+    if (!find_survivor(a, l->store_info.id)) {
         return ctl_fail(e, -RD_EINVALID,
                         "--members has to list node %" PRIu32
                         ", too, because its data becomes the data of the cluster",
-                        l->found.id);
+                        l->store_info.id);
     }
     return 0;
 }
 
 /* Fails if two of the remaining members would have the same address. */
-static int check_addresses(struct recover_plan *p)
+static int check_addresses_unique(struct recover_plan *p)
 {
-    const struct raft_membership *m = &p->after;
+    const struct raft_membership *m = &p->new_membership;
 
     for (uint32_t i = 0; i < m->members_count; i++) {
         for (uint32_t k = 0; k < i; k++) {
             if (strcmp(m->members[i].address, m->members[k].address) == 0) {
-                (void)ctl_fail(&p->refused, -RD_EINVALID,
+                (void)ctl_fail(&p->error, -RD_EINVALID,
                                "--members: nodes %" PRIu32 " and %" PRIu32
                                " would have the same address, %s",
                                m->members[k].id, m->members[i].id, m->members[i].address);
             }
         }
     }
-    return p->refused.code;
+    return p->error.code;
 }
 
 /* Computes the new membership: the listed members become the voters, and the others get a
  * tombstone. */
-static int make_plan(const struct recover_request *a, struct recover_plan *p)
+static int plan_new_membership(const struct recover_request *a, struct recover_plan *p)
 {
     const struct raft_membership *before = &p->summary.membership;
-    struct raft_membership *m = &p->after;
+    struct raft_membership *m = &p->new_membership;
 
     *m = *before;
-    m->index = p->summary.found.last + 1;
+    m->index = p->summary.store_info.last_index + 1;
     for (uint32_t i = 0; i < before->members_count; i++) {
         const raft_id id = before->members[i].id;
-        const struct survivor *stays = listed(a, id);
+        const struct survivor *stays = find_survivor(a, id);
         const struct raft_change change = {.kind = stays ? RAFT_CHANGE_PROMOTE : RAFT_CHANGE_REMOVE,
                                            .id = id};
 
@@ -209,42 +209,42 @@ static int make_plan(const struct recover_request *a, struct recover_plan *p)
             memcpy(member->address, stays->address, strlen(stays->address) + 1);
         }
     }
-    return check_addresses(p);
+    return check_addresses_unique(p);
 }
 
 /* ---- In the child: the state after all entries of the log, committed or not ---- */
 
-struct replay {
+struct log_replay {
     struct state *state;
-    struct state_rows rows; /* the changes to the rows on disk */
-    bool anew;              /* the rows on disk cannot be used, and `rows` has all */
+    struct state_rows changed_rows; /* the changes to the rows on disk */
+    bool rebuilds_all_rows;         /* the rows on disk cannot be used, and `rows` has all */
     struct ctl_error *error;
 };
 
 /* Applies the membership entry `m->index` to the state, which forgets the members that it
  * removes. */
-static void replay_membership(struct replay *r, const struct raft_membership *m)
+static void forget_removed_members(struct log_replay *r, const struct raft_membership *m)
 {
     for (uint32_t i = 0; i < m->tombstones_count; i++) {
-        if (m->tombstones[i].index == m->index) {
-            state_forget_requests(r->state, m->tombstones[i].id, &r->rows);
+        if (m->tombstones[i].removal_index == m->index) {
+            state_forget_requests(r->state, m->tombstones[i].id, &r->changed_rows);
         }
     }
 }
 
-static int apply_membership(struct replay *r, const struct raft_entry *entry)
+static int apply_membership(struct log_replay *r, const struct raft_entry *entry)
 {
     struct raft_membership *m = mem_zalloc(sizeof *m);
     int code = membership_decode(entry->data->data, entry->data->size, entry->index, m);
 
     if (code == 0) {
-        replay_membership(r, m);
+        forget_removed_members(r, m);
     }
     mem_free(m);
     return code;
 }
 
-static int apply_command(struct replay *r, const struct raft_entry *entry)
+static int apply_command(struct log_replay *r, const struct raft_entry *entry)
 {
     struct state_command c;
     struct state_result result;
@@ -254,16 +254,16 @@ static int apply_command(struct replay *r, const struct raft_entry *entry)
         return -RD_EINVALID;
     }
     state_apply(r->state, entry->index, entry->term, entry->data->data, entry->data->size, &result,
-                &r->rows, NULL);
+                &r->changed_rows, NULL);
     return 0;
 }
 
-static int entry_cb(void *arg, const struct raft_entry *entry)
+static int replay_log_entry(void *arg, const struct raft_entry *entry)
 {
-    struct replay *r = arg;
+    struct log_replay *r = arg;
     bool is_command = entry->type == RAFT_ENTRY_COMMAND;
 
-    if (entry->index <= state_index(r->state) || entry->type == RAFT_ENTRY_NOOP) {
+    if (entry->index <= state_applied_index(r->state) || entry->type == RAFT_ENTRY_NOOP) {
         return 0;
     }
     if (!entry->data || (is_command ? apply_command(r, entry) : apply_membership(r, entry))) {
@@ -278,48 +278,51 @@ static int entry_cb(void *arg, const struct raft_entry *entry)
 /* Replaces the log by a checkpoint of the recovered state, with the new membership, term and
  * revision. No log entry can raise the revision, so the other survivors have to get the state as a
  * snapshot. */
-static int write_snapshot(struct store_offline *o, const struct recover_plan *p, struct replay *r)
+static int write_snapshot(struct store_offline *o, const struct recover_plan *p,
+                          struct log_replay *r)
 {
-    replay_membership(r, &p->after);
-    eviction_after_loss(r->state, p->numbers.revision, &r->rows);
-    struct store_row *rows = dir_convert_rows(&r->rows);
+    forget_removed_members(r, &p->new_membership);
+    eviction_after_data_loss(r->state, p->counters.revision, &r->changed_rows);
+    struct store_row *rows = dir_state_to_store_rows(&r->changed_rows);
     const struct store_checkpoint state = {
-        .format = store_format_for(state_level(r->state)),
-        .replaces_all = r->anew,
+        .format = store_format_for_level(state_level(r->state)),
+        .replaces_all_rows = r->rebuilds_all_rows,
         .rows = rows,
-        .rows_count = r->rows.count,
-        .applied = {.at = {.term = p->numbers.term, .membership = membership_encode(&p->after)},
+        .rows_count = r->changed_rows.count,
+        .applied = {.last_entry = {.term = p->counters.term,
+                                   .membership = membership_encode(&p->new_membership)},
                     .revision = state_revision(r->state),
                     .digest = state_digest(r->state)}};
     int code = store_offline_replace_log(o, &state);
 
-    blob_unref(state.applied.at.membership);
+    blob_unref(state.applied.last_entry.membership);
     mem_free(rows);
     return code;
 }
 
 /* Replays the whole log, chooses the new revision and term, and with --force writes the result.
  * Without --force, it only finds out whether that is possible. */
-static int carry_out(struct store_offline *o, const struct recover_request *a,
-                     struct recover_plan *p)
+static int replay_log_and_write(struct store_offline *o, const struct recover_request *a,
+                                struct recover_plan *p)
 {
-    struct replay r = {.state = state_new(),
-                       .anew = p->summary.state_is_bad || p->summary.found.applied.at.index == 0,
-                       .error = &p->refused};
-    int code = r.anew ? 0 : dir_load_state(o, r.state);
+    struct log_replay r = {.state = state_new(),
+                           .rebuilds_all_rows = p->summary.state_is_bad ||
+                                                p->summary.store_info.applied.last_entry.index == 0,
+                           .error = &p->error};
+    int code = r.rebuilds_all_rows ? 0 : dir_load_state(o, r.state);
 
-    code = code ? code : store_offline_entries(o, entry_cb, &r);
+    code = code ? code : store_offline_each_entry(o, replay_log_entry, &r);
     if (code == 0) {
-        const struct counters_stored stored = {state_revision(r.state), p->summary.found.term,
-                                               p->summary.found.used_by};
-        code = counters_choose(&a->wish, &stored, &p->numbers, &p->refused);
-        leased_find(r.state, &p->leased);
+        const struct counters_stored stored = {state_revision(r.state), p->summary.store_info.term,
+                                               p->summary.store_info.last_raftd_version};
+        code = counters_choose(&a->counter_options, &stored, &p->counters, &p->error);
+        leased_collect_keys(r.state, &p->leased_keys);
     }
     if (code == 0 && a->force) {
         code = write_snapshot(o, p, &r);
     }
     state_free(r.state);
-    state_rows_done(&r.rows);
+    state_rows_done(&r.changed_rows);
     return code;
 }
 
@@ -334,10 +337,10 @@ static int recover_in_child(const void *arg, void *answer)
         return code;
     }
     code = dir_summary_from_store(o, &p->summary);
-    code = code ? code : check_data(a, &p->summary, &p->refused);
-    code = code ? code : check_listed(a, &p->summary, &p->refused);
-    code = code ? code : make_plan(a, p);
-    code = code ? code : carry_out(o, a, p);
+    code = code ? code : check_data_is_recoverable(a, &p->summary, &p->error);
+    code = code ? code : check_survivors(a, &p->summary, &p->error);
+    code = code ? code : plan_new_membership(a, p);
+    code = code ? code : replay_log_and_write(o, a, p);
     store_offline_close(o);
     return code;
 }
@@ -346,7 +349,7 @@ static int recover_in_child(const void *arg, void *answer)
 
 /* Prints the advice about leased keys. It prints each line separately, because ctl_note() shows a
  * line feed as '?'. */
-static void print_advice(const struct ctl *ctl, const struct leased_keys *leased)
+static void print_leased_keys_advice(const struct ctl *ctl, const struct leased_keys *leased)
 {
     struct buf advice = BUF_INIT;
 
@@ -357,26 +360,26 @@ static void print_advice(const struct ctl *ctl, const struct leased_keys *leased
     buf_done(&advice);
 }
 
-static int refuse_unforced(const struct ctl *ctl, const struct recover_request *a,
-                           const struct recover_plan *p, struct ctl_error *e)
+static int show_plan_and_require_force(const struct ctl *ctl, const struct recover_request *a,
+                                       const struct recover_plan *p, struct ctl_error *e)
 {
-    const struct store_found *f = &p->summary.found;
+    const struct store_offline_info *f = &p->summary.store_info;
     struct buf stay = BUF_INIT;
     struct buf gone = BUF_INIT;
 
-    (void)put_members(&p->summary.membership, &p->after, &gone);
+    (void)put_members(&p->summary.membership, &p->new_membership, &gone);
     ctl_note(ctl, "This would change %s, the data of node %" PRIu32 ":", a->data_dir, f->id);
     ctl_note(ctl,
              "  all entries in its log become committed: up to entry %" PRIu64 " of term %" PRIu64,
-             f->last, f->last_term);
-    ctl_note(ctl,
-             "  entry %" PRIu64 " of term %" PRIu64 " makes these the voters, and all members: %s",
-             p->after.index, p->numbers.term, put_members(&p->after, NULL, &stay));
-    ctl_note(ctl, "  the revision becomes %" PRIu64, p->numbers.revision);
+             f->last_index, f->last_term);
+    ctl_note(
+        ctl, "  entry %" PRIu64 " of term %" PRIu64 " makes these the voters, and all members: %s",
+        p->new_membership.index, p->counters.term, put_members(&p->new_membership, NULL, &stay));
+    ctl_note(ctl, "  the revision becomes %" PRIu64, p->counters.revision);
     ctl_note(ctl, "  all holders of locks and waiting clients are evicted");
     ctl_note(ctl, "  permanently removed: %s", gone.size ? buf_str(&gone) : "none");
-    print_advice(ctl, &p->leased);
-    if (p->numbers.could_be_short) {
+    print_leased_keys_advice(ctl, &p->leased_keys);
+    if (p->counters.could_use_short_revision) {
         ctl_note(ctl, COUNTERS_LONG_TEXT);
     }
     int code =
@@ -398,7 +401,7 @@ static int refuse_unforced(const struct ctl *ctl, const struct recover_request *
     return code;
 }
 
-static json_t *ids_json(const struct raft_membership *m)
+static json_t *member_ids_json(const struct raft_membership *m)
 {
     json_t *list = json_array();
 
@@ -408,50 +411,53 @@ static json_t *ids_json(const struct raft_membership *m)
     return list;
 }
 
-static int print(const struct ctl *ctl, const struct recover_plan *p, struct ctl_error *e)
+static int print_recovery_result(const struct ctl *ctl, const struct recover_plan *p,
+                                 struct ctl_error *e)
 {
-    const struct counters *n = &p->numbers;
+    const struct revision_and_term *n = &p->counters;
     struct buf out = BUF_INIT;
 
-    if (ctl->json) {
-        json_t *answer = json_pack("{s:I, s:o, s:I, s:I}", "term", (json_int_t)n->term, "members",
-                                   ids_json(&p->after), "index", (json_int_t)p->after.index,
-                                   "revision", (json_int_t)n->revision);
-        return ctl_print_json(leased_add_json(&p->leased, answer), e);
+    if (ctl->prints_json) {
+        json_t *answer =
+            json_pack("{s:I, s:o, s:I, s:I}", "term", (json_int_t)n->term, "members",
+                      member_ids_json(&p->new_membership), "index",
+                      (json_int_t)p->new_membership.index, "revision", (json_int_t)n->revision);
+        return ctl_print_json(leased_add_json(&p->leased_keys, answer), e);
     }
     buf_printf(&out,
                "entry %" PRIu64 " of term %" PRIu64 ", revision %" PRIu64 ": the members are ",
-               p->after.index, n->term, n->revision);
-    (void)put_members(&p->after, NULL, &out);
+               p->new_membership.index, n->term, n->revision);
+    (void)put_members(&p->new_membership, NULL, &out);
     buf_put_str(&out, COUNTERS_EVICTED_TEXT);
-    leased_put_advice(&p->leased, false, &out);
+    leased_put_advice(&p->leased_keys, false, &out);
     buf_printf(&out, "\nStart raftd on them%s.",
-               p->after.members_count < p->summary.membership.members_count
+               p->new_membership.members_count < p->summary.membership.members_count
                    ? ", then add the others again, with empty data (raftctl invite and join; "
                      "add-server if they were set up by hand)"
                    : "");
-    return ctl_print_line(&out, e);
+    return ctl_print_line_and_free(&out, e);
 }
 
 int recover_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
-    struct recover_request request = {.force = inv->set[OPT_FORCE],
-                                      .wish = counters_read_options(inv)};
-    struct target target;
+    struct recover_request request = {.force = inv->given[OPT_FORCE],
+                                      .counter_options = counters_read_options(inv)};
+    struct target_data_dir target;
     struct recover_plan *plan = mem_zalloc(sizeof *plan);
     struct buf reason = BUF_INIT;
     int code = parse_members(inv->text[OPT_MEMBERS], &request, e);
 
-    code = code ? code : target_find_unused(ctl, inv, &target, e);
+    code = code ? code : target_choose_unused_dir(ctl, inv, &target, e);
     if (code == 0) {
         request.data_dir = target.data_dir;
         code = child_run(request.data_dir, recover_in_child, &request, plan, sizeof *plan, &reason);
-        if (plan->refused.code) {
-            *e = plan->refused;
+        if (plan->error.code) {
+            *e = plan->error;
         } else if (code) {
-            code = child_fail(e, code, &reason);
+            code = child_set_error(e, code, &reason);
         } else {
-            code = request.force ? print(ctl, plan, e) : refuse_unforced(ctl, &request, plan, e);
+            code = request.force ? print_recovery_result(ctl, plan, e)
+                                 : show_plan_and_require_force(ctl, &request, plan, e);
         }
     }
     buf_done(&reason);

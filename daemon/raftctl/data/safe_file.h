@@ -14,13 +14,13 @@
 #include "base/buf.h"
 #include "client/error.h"
 
-struct file_place {
-    int dir;      /* O_PATH. If directories are missing, the last one that exists */
-    bool has_dir; /* no directory is missing */
+struct resolved_path {
+    int dir_fd;         /* O_PATH. If directories are missing, the last one that exists */
+    bool parent_exists; /* no directory is missing */
     bool exists;
     struct stat st; /* if the file exists; never that of a link */
     char name[NAME_MAX + 1];
-    char dir_path[PATH_MAX]; /* of `dir`, without links: empty, or with a / at its end */
+    char dir_path[PATH_MAX]; /* of `dir_fd`, without links: empty, or with a / at its end */
 };
 
 struct file_permissions {
@@ -31,13 +31,14 @@ struct file_permissions {
 
 /* Resolves a path, and opens its directory. With `make_dirs`, missing directories are created. Call
  * place_close() after a success. */
-int place_open(const char *path, bool make_dirs, struct file_place *out, struct ctl_error *e);
-void place_close(struct file_place *p);
+int place_resolve_path(const char *path, bool make_dirs, struct resolved_path *out,
+                       struct ctl_error *e);
+void place_close(struct resolved_path *p);
 
 /* Returns true if the paths are equal or lead to the same file. */
-bool place_is_same(const char *a, const char *b);
+bool place_is_same_file(const char *a, const char *b);
 
-/* Checks that place_write() can work. Changes nothing. */
+/* Checks that place_write_atomic() can work. Changes nothing. */
 int place_check_writable(const char *path, struct ctl_error *e);
 
 /* Opens a regular file for reading. Returns a descriptor. */
@@ -47,24 +48,25 @@ int place_open_for_reading(const char *path, struct ctl_error *e);
  * file. */
 typedef int place_verify_fn(const void *arg, const char *draft, struct ctl_error *e);
 
-struct place_content {
+struct file_write_request {
     const struct buf *bytes;
     struct file_permissions permissions;
     bool keeps_permissions; /* an existing file keeps its owner and mode */
-    bool is_new;            /* an existing file is an error */
+    bool must_not_exist;    /* an existing file is an error */
     /* The status of the old file, if the bytes were read from it. That file must still be in place,
      * or the bytes could get the permissions of another file. */
-    const struct stat *source;
+    const struct stat *expected_old_file;
     place_verify_fn *verify; /* may be NULL */
-    const void *arg;
+    const void *verify_arg;
 };
 
 /* Writes a file, and creates missing directories. Like the next two functions, this is atomic, and
  * durable when it returns. */
-int place_write(const char *path, const struct place_content *content, struct ctl_error *e);
+int place_write_atomic(const char *path, const struct file_write_request *content,
+                       struct ctl_error *e);
 /* Renames a file by adding the suffix and the first free number. A missing file is no error. */
-int place_set_aside(const char *path, const char *suffix, struct ctl_error *e);
-int place_remove(const char *path, struct ctl_error *e);
+int place_rename_to_backup(const char *path, const char *suffix, struct ctl_error *e);
+int place_remove_file(const char *path, struct ctl_error *e);
 /* Creates the directory unless it exists. If it belongs to root, it gets the given owner. */
 int place_make_dir(const char *path, struct file_permissions permissions, struct ctl_error *e);
 

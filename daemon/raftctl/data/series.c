@@ -20,12 +20,12 @@
 
 /* Returns the files of the directory that match the pattern, sorted by name and therefore by
  * time. */
-static glob_t find(const struct series *s, const char *pattern)
+static glob_t glob_in_backup_dir(const struct backup_series *s, const char *pattern)
 {
     struct buf whole = BUF_INIT;
     glob_t found = {0};
 
-    for (const char *c = s->path; *c; c++) {
+    for (const char *c = s->dir_path; *c; c++) {
         buf_printf(&whole, "%s%c", strchr("*?[\\", *c) ? "\\" : "", *c);
     }
     buf_printf(&whole, "/%s", pattern);
@@ -34,12 +34,12 @@ static glob_t find(const struct series *s, const char *pattern)
     return found;
 }
 
-static const char *base_of(const char *path)
+static const char *base_name(const char *path)
 {
     return strrchr(path, '/') + 1;
 }
 
-static int cannot_use(const char *path, int error, struct ctl_error *e)
+static int fail_unusable_directory(const char *path, int error, struct ctl_error *e)
 {
     if (error == EWOULDBLOCK) {
         return ctl_fail(e, -RD_ENOT_READY, "another backup into %s is running: wait for its end",
@@ -50,16 +50,17 @@ static int cannot_use(const char *path, int error, struct ctl_error *e)
                     err_text(-error));
 }
 
-int series_open(struct series *s, const char *path, struct ctl_error *e)
+int series_open(struct backup_series *s, const char *path, struct ctl_error *e)
 {
     const bool is_new = mkdir(path, 0700) == 0;
 
     if (!is_new && errno != EEXIST) {
-        return cannot_use(path, errno, e);
+        return fail_unusable_directory(path, errno, e);
     }
-    *s = (struct series){.path = path, .fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
+    *s = (struct backup_series){.dir_path = path,
+                                .fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
     if (s->fd < 0) {
-        return cannot_use(path, errno, e);
+        return fail_unusable_directory(path, errno, e);
     }
     int error = is_new ? -fd_sync_dir(s->fd, "..") : 0;
     /* NFS cannot lock a directory. Then one of two backups at the same time may fail. */
@@ -68,59 +69,59 @@ int series_open(struct series *s, const char *path, struct ctl_error *e)
     }
     if (error) {
         (void)close(s->fd);
-        return cannot_use(path, error, e);
+        return fail_unusable_directory(path, error, e);
     }
-    glob_t left = find(s, STEM ".??????.tmp");
+    glob_t left = glob_in_backup_dir(s, STEM ".??????.tmp");
     for (size_t i = 0; i < left.gl_pathc; i++) {
         (void)unlink(left.gl_pathv[i]);
     }
     globfree(&left);
-    buf_printf(&s->stem, "%s%s" STEM, path, path[strlen(path) - 1] == '/' ? "" : "/");
+    buf_printf(&s->temporary_prefix, "%s%s" STEM, path, path[strlen(path) - 1] == '/' ? "" : "/");
     return 0;
 }
 
-const char *series_name(struct series *s, const struct uuid *cluster)
+const char *series_name_new_backup(struct backup_series *s, const struct uuid *cluster)
 {
     const time_t now = (time_t)(mono_wall_ms() / 1000);
     char name[64];
     struct tm utc;
 
     (void)strftime(name, sizeof name, "raftd-%Y%m%dT%H%M%SZ", gmtime_r(&now, &utc));
-    s->file.size = 0;
-    buf_put(&s->file, s->stem.data, s->stem.size - strlen(STEM));
-    buf_printf(&s->file, "%s-%.8s.backup", name, UUID_TEXT(cluster));
-    return buf_str(&s->file);
+    s->new_backup_path.size = 0;
+    buf_put(&s->new_backup_path, s->temporary_prefix.data, s->temporary_prefix.size - strlen(STEM));
+    buf_printf(&s->new_backup_path, "%s-%.8s.backup", name, UUID_TEXT(cluster));
+    return buf_str(&s->new_backup_path);
 }
 
-static const char *name_of_new(const struct series *s)
+static const char *new_backup_name(const struct backup_series *s)
 {
-    return base_of((const char *)s->file.data);
+    return base_name((const char *)s->new_backup_path.data);
 }
 
 /* Returns all backups of the same cluster as the new backup. */
-static glob_t find_cluster_backups(const struct series *s)
+static glob_t find_cluster_backups(const struct backup_series *s)
 {
     struct buf pattern = BUF_INIT;
 
-    buf_printf(&pattern, ANY_TIME "%s", strrchr(name_of_new(s), '-'));
-    const glob_t all = find(s, buf_str(&pattern));
+    buf_printf(&pattern, ANY_TIME "%s", strrchr(new_backup_name(s), '-'));
+    const glob_t all = glob_in_backup_dir(s, buf_str(&pattern));
     buf_done(&pattern);
     return all;
 }
 
 /* Returns the number of backups that are older than the new one. A backup with a later date may be
  * the last good one, or a remnant of a wrong clock, so it stays and is not counted. */
-static size_t count_older(const struct series *s, const glob_t *all)
+static size_t count_older_backups(const struct backup_series *s, const glob_t *all)
 {
     size_t count = all->gl_pathc;
 
-    while (count && strcmp(base_of(all->gl_pathv[count - 1]), name_of_new(s)) >= 0) {
+    while (count && strcmp(base_name(all->gl_pathv[count - 1]), new_backup_name(s)) >= 0) {
         count--;
     }
     return count;
 }
 
-static bool is_intact(const char *path)
+static bool is_backup_intact(const char *path)
 {
     struct backup_info backup;
     struct ctl_error ignored;
@@ -133,34 +134,34 @@ static bool is_intact(const char *path)
 }
 
 struct retention {
-    uint64_t places; /* how many older backups to keep */
-    uint64_t intact; /* how many of those are chosen from the newest intact ones first */
+    uint64_t keep_count;        /* how many older backups to keep */
+    uint64_t keep_intact_count; /* how many of those are chosen from the newest intact ones first */
 };
 
 /* Removes the older backups beyond those that are to be kept. After the intact ones, the newest
  * others are kept, because a verification may fail by a fault of this raftctl. Returns NULL, or the
  * path that cannot be removed, with errno. */
-static const char *remove_older(const struct series *s, const glob_t *all, struct retention quota,
-                                uint64_t *removed)
+static const char *remove_older_backups(const struct backup_series *s, const glob_t *all,
+                                        struct retention quota, uint64_t *removed)
 {
-    const size_t count = count_older(s, all);
+    const size_t count = count_older_backups(s, all);
     const char *failed = NULL;
 
-    if (count <= quota.places) {
+    if (count <= quota.keep_count) {
         return NULL;
     }
     bool *is_spared = mem_zalloc(count * sizeof *is_spared);
-    for (size_t i = count; quota.intact && i-- > 0;) {
-        is_spared[i] = is_intact(all->gl_pathv[i]);
-        quota.intact -= is_spared[i];
-        quota.places -= is_spared[i];
+    for (size_t i = count; quota.keep_intact_count && i-- > 0;) {
+        is_spared[i] = is_backup_intact(all->gl_pathv[i]);
+        quota.keep_intact_count -= is_spared[i];
+        quota.keep_count -= is_spared[i];
     }
     for (size_t i = count; !failed && i-- > 0;) {
         if (is_spared[i]) {
             continue;
         }
-        if (quota.places) {
-            quota.places--;
+        if (quota.keep_count) {
+            quota.keep_count--;
         } else if (unlink(all->gl_pathv[i]) == 0) {
             ++*removed;
         } else {
@@ -173,24 +174,26 @@ static const char *remove_older(const struct series *s, const glob_t *all, struc
 
 /* Removes the surplus backups after a new one is written. It searches for only one intact older
  * backup, because a verification reads the whole file. */
-int series_trim(const struct series *s, uint64_t keep, uint64_t *removed, struct ctl_error *e)
+int series_delete_old_backups(const struct backup_series *s, uint64_t keep, uint64_t *removed,
+                              struct ctl_error *e)
 {
     glob_t all = find_cluster_backups(s);
     int code = 0;
 
-    for (size_t i = count_older(s, &all); i < all.gl_pathc; i++) {
-        if (strcmp(base_of(all.gl_pathv[i]), name_of_new(s)) > 0) {
+    for (size_t i = count_older_backups(s, &all); i < all.gl_pathc; i++) {
+        if (strcmp(base_name(all.gl_pathv[i]), new_backup_name(s)) > 0) {
             ctl_warn("backup",
                      "%s is dated later than this backup, so it stays and does not count. If the "
                      "clock is right now, delete it",
                      all.gl_pathv[i]);
         }
     }
-    const char *failed = remove_older(s, &all, (struct retention){keep - 1, keep > 1}, removed);
+    const char *failed =
+        remove_older_backups(s, &all, (struct retention){keep - 1, keep > 1}, removed);
     if (failed) {
         code = ctl_fail(e, -RD_EINVALID,
                         "the backup %s is complete, but the old %s cannot be removed: %s",
-                        name_of_new(s), failed, err_text(-errno));
+                        new_backup_name(s), failed, err_text(-errno));
     }
     globfree(&all);
     return code;
@@ -198,11 +201,12 @@ int series_trim(const struct series *s, uint64_t keep, uint64_t *removed, struct
 
 /* Removes old backups and then syncs the file system, because some file systems free a file's space
  * only at a sync. */
-int series_make_room(const struct series *s, uint64_t keep, uint64_t *removed, struct ctl_error *e)
+int series_free_disk_space(const struct backup_series *s, uint64_t keep, uint64_t *removed,
+                           struct ctl_error *e)
 {
     const uint64_t places = keep > 1 ? keep - 1 : 1;
     glob_t all = find_cluster_backups(s);
-    const char *failed = remove_older(s, &all, (struct retention){places, places}, removed);
+    const char *failed = remove_older_backups(s, &all, (struct retention){places, places}, removed);
     int code = 0;
 
     if (failed) {
@@ -216,9 +220,9 @@ int series_make_room(const struct series *s, uint64_t keep, uint64_t *removed, s
     return code;
 }
 
-void series_close(struct series *s)
+void series_close(struct backup_series *s)
 {
     (void)close(s->fd);
-    buf_done(&s->stem);
-    buf_done(&s->file);
+    buf_done(&s->temporary_prefix);
+    buf_done(&s->new_backup_path);
 }

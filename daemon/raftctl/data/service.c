@@ -15,16 +15,17 @@ static bool systemctl(const char *verb, const char *option, const char *unit, st
     const char *const argv[] = {"systemctl", "--no-ask-password", verb, option, unit, NULL};
     struct runner r;
 
-    runner_run(&r, &(struct runner_task){.argv = argv, .text = output, .limit_ms = SYSTEMCTL_MS});
-    return r.end.status == 0;
+    runner_run(&r, &(struct runner_task){
+                       .argv = argv, .captured_output = output, .limit_ms = SYSTEMCTL_MS});
+    return r.result.status == 0;
 }
 
-bool service_has_config(const char *path)
+bool service_uses_config(const char *path)
 {
-    return place_is_same(path, SERVICE_CONFIG) && access("/run/systemd/system", F_OK) == 0;
+    return place_is_same_file(path, SERVICE_CONFIG) && access("/run/systemd/system", F_OK) == 0;
 }
 
-static enum raftd_unit_state state_in(const char *shown)
+static enum raftd_unit_state parse_unit_state(const char *shown)
 {
     static const struct {
         const char *line;
@@ -53,17 +54,17 @@ enum raftd_unit_state service_state(void)
     struct buf shown = BUF_INIT;
 
     (void)systemctl("show", "--property=ActiveState,SubState,ControlPID", "raftd.service", &shown);
-    const enum raftd_unit_state state = state_in(buf_str(&shown));
+    const enum raftd_unit_state state = parse_unit_state(buf_str(&shown));
     buf_done(&shown);
     return state;
 }
 
-bool service_has_socket(void)
+bool service_socket_is_active(void)
 {
     return systemctl("is-active", "--quiet", SERVICE_SOCKET, NULL);
 }
 
-bool service_set_socket(bool is_active)
+bool service_set_socket_active(bool is_active)
 {
     return systemctl(is_active ? "start" : "stop", "--quiet", SERVICE_SOCKET, NULL);
 }

@@ -16,13 +16,13 @@ enum raftd_unit_state {
 };
 
 /* Returns true if this is the configuration with which systemd runs raftd. */
-bool service_has_config(const char *path);
+bool service_uses_config(const char *path);
 enum raftd_unit_state service_state(void);
 
 /* Returns true if raftd's socket unit is active, so that any client of the [api] port would start
  * raftd. */
-bool service_has_socket(void);
+bool service_socket_is_active(void);
 /* Starts or stops raftd's socket unit. Returns false if systemctl fails. */
-bool service_set_socket(bool is_active);
+bool service_set_socket_active(bool is_active);
 
 #endif

@@ -13,7 +13,7 @@
 #include "client/ctl.h"
 #include "client/error.h"
 
-enum raftd_kind {
+enum running_raftd_state {
     RAFTD_NONE,
     RAFTD_SILENT,
     RAFTD_IDLE,  /* only waits to be added to a cluster */
@@ -23,7 +23,7 @@ enum raftd_kind {
 };
 
 struct running_raftd_info {
-    enum raftd_kind kind;
+    enum running_raftd_state kind;
     uint32_t id, other_voters; /* 0: unknown */
     pid_t pid;                 /* 0: unknown, as for a process in another namespace */
 };
@@ -32,21 +32,23 @@ struct running_raftd_info {
  * none. */
 struct running_raftd_info standstill_query_raftd(const struct ctl *ctl, const char *socket);
 
-struct standstill {
+struct raftd_stop_guard {
     const char *data_dir, *socket; /* of the node; borrowed */
-    uint32_t id;
-    bool is_service;
-    bool stops_idle, stops_removed; /* standstill_begin() may stop such a raftd */
-    bool has_stopped_socket;
+    uint32_t node_id;
+    bool is_systemd_service;
+    bool may_stop_idle, may_stop_removed; /* standstill_stop_raftd() may stop such a raftd */
+    bool stopped_socket_unit;
 };
 
 /* Fails if the node's raftd runs, or systemd could start it. Changes nothing. */
-int standstill_check(const struct ctl *ctl, const struct standstill *s, struct ctl_error *e);
+int standstill_check_raftd_down(const struct ctl *ctl, const struct raftd_stop_guard *s,
+                                struct ctl_error *e);
 
 /* Stops a raftd that does no work, and the socket unit that could start one. Then it fails if the
  * node's raftd still runs or could start. */
-int standstill_begin(const struct ctl *ctl, struct standstill *s, struct ctl_error *e);
-/* Restarts the socket unit that standstill_begin() has stopped. Call it also after an error. */
-void standstill_end(struct standstill *s);
+int standstill_stop_raftd(const struct ctl *ctl, struct raftd_stop_guard *s, struct ctl_error *e);
+/* Restarts the socket unit that standstill_stop_raftd() has stopped. Call it also after an
+ * error. */
+void standstill_restart_socket(struct raftd_stop_guard *s);
 
 #endif

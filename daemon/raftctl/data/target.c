@@ -9,24 +9,25 @@
 
 /* Returns true if the user has chosen the socket of another node than that of the default
  * configuration, so that all other commands would go to that other node. */
-static bool means_other_node(const struct ctl *ctl, const struct invocation *inv,
-                             const struct config *c)
+static bool socket_is_of_other_node(const struct ctl *ctl, const struct invocation *inv,
+                                    const struct config *c)
 {
-    const bool is_chosen = inv->set[OPT_SOCKET] || strcmp(ctl->socket, CTL_SOCKET_DEFAULT) != 0;
+    const bool is_chosen =
+        inv->given[OPT_SOCKET] || strcmp(ctl->socket_path, CTL_SOCKET_DEFAULT) != 0;
 
-    return !inv->set[OPT_CONFIG] && is_chosen && strcmp(ctl->socket, c->admin_socket) != 0;
+    return !inv->given[OPT_CONFIG] && is_chosen && strcmp(ctl->socket_path, c->admin_socket) != 0;
 }
 
-static int take_configured(const struct ctl *ctl, const struct invocation *inv, struct target *t,
-                           struct ctl_error *e)
+static int use_configured_data_dir(const struct ctl *ctl, const struct invocation *inv,
+                                   struct target_data_dir *t, struct ctl_error *e)
 {
     const struct config *c = &t->config;
 
-    if (means_other_node(ctl, inv, c)) {
+    if (socket_is_of_other_node(ctl, inv, c)) {
         return ctl_fail(e, -RD_EUSAGE,
                         "%s names %s, but the node of %s has the socket %s: give --config FILE or "
                         "--data-dir D for the node that you mean",
-                        inv->set[OPT_SOCKET] ? "--socket" : "RAFTCTL_SOCKET", ctl->socket,
+                        inv->given[OPT_SOCKET] ? "--socket" : "RAFTCTL_SOCKET", ctl->socket_path,
                         node_config_path(inv), c->admin_socket);
     }
     if (c->data_dir[0] != '/') {
@@ -41,7 +42,7 @@ static int take_configured(const struct ctl *ctl, const struct invocation *inv, 
     return 0;
 }
 
-static bool load_default(struct config *out)
+static bool load_default_config(struct config *out)
 {
     struct buf ignored = BUF_INIT;
     const int code = config_load(CONFIG_DEFAULT_PATH, NULL, 0, out, &ignored, &ignored);
@@ -50,43 +51,45 @@ static bool load_default(struct config *out)
     return code == 0;
 }
 
-static void find_node(const struct invocation *inv, struct target *t)
+static void find_node_using_dir(const struct invocation *inv, struct target_data_dir *t)
 {
     const struct config *c = &t->config;
 
-    t->is_of_node =
-        (t->has_config || load_default(&t->config)) && place_is_same(t->data_dir, c->data_dir);
-    t->node = (struct standstill){0};
-    if (t->is_of_node) {
-        t->node = (struct standstill){.data_dir = t->data_dir,
-                                      .socket = c->admin_socket,
-                                      .id = c->node_id,
-                                      .is_service = service_has_config(node_config_path(inv))};
+    t->is_configured_dir = (t->has_config || load_default_config(&t->config)) &&
+                           place_is_same_file(t->data_dir, c->data_dir);
+    t->stop_guard = (struct raftd_stop_guard){0};
+    if (t->is_configured_dir) {
+        t->stop_guard = (struct raftd_stop_guard){.data_dir = t->data_dir,
+                                                  .socket = c->admin_socket,
+                                                  .node_id = c->node_id,
+                                                  .is_systemd_service =
+                                                      service_uses_config(node_config_path(inv))};
     }
 }
 
-int target_find(const struct ctl *ctl, const struct invocation *inv, struct target *out,
-                struct ctl_error *e)
+int target_choose_dir(const struct ctl *ctl, const struct invocation *inv,
+                      struct target_data_dir *out, struct ctl_error *e)
 {
-    const bool is_given = inv->set[OPT_DATA_DIR];
+    const bool is_given = inv->given[OPT_DATA_DIR];
 
     out->data_dir = inv->text[OPT_DATA_DIR];
-    out->has_config = !is_given || inv->set[OPT_CONFIG];
+    out->has_config = !is_given || inv->given[OPT_CONFIG];
     if (out->has_config && node_config_load(inv, &out->config, e)) {
         return ctl_fail(e, e->code, "%s. With --data-dir D alone, no configuration is needed",
                         e->message);
     }
-    if (!is_given && take_configured(ctl, inv, out, e)) {
+    if (!is_given && use_configured_data_dir(ctl, inv, out, e)) {
         return e->code;
     }
-    find_node(inv, out);
+    find_node_using_dir(inv, out);
     return 0;
 }
 
-int target_find_unused(const struct ctl *ctl, const struct invocation *inv, struct target *out,
-                       struct ctl_error *e)
+int target_choose_unused_dir(const struct ctl *ctl, const struct invocation *inv,
+                             struct target_data_dir *out, struct ctl_error *e)
 {
-    const int code = target_find(ctl, inv, out, e);
+    const int code = target_choose_dir(ctl, inv, out, e);
 
-    return code || !out->is_of_node ? code : standstill_check(ctl, &out->node, e);
+    return code || !out->is_configured_dir ? code
+                                           : standstill_check_raftd_down(ctl, &out->stop_guard, e);
 }

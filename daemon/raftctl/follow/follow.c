@@ -28,12 +28,12 @@ enum {
 struct follow {
     struct ctl *ctl;
     struct follow_stream stream;
-    struct round round;
-    int signals;    /* a signalfd */
-    json_t *newest; /* NULL: nothing is known yet */
-    bool lost;      /* raftd does not answer, and that has been printed */
-    bool stops;
-    int code; /* the error that stops the command, or 0 */
+    struct hook_round hook_round;
+    int signal_fd;        /* a signalfd */
+    json_t *newest_state; /* NULL: nothing is known yet */
+    bool is_raftd_lost;   /* raftd does not answer, and that has been printed */
+    bool is_stopping;
+    int error_code; /* the error that stops the command, or 0 */
     struct ctl_error *error;
 };
 
@@ -63,12 +63,12 @@ json_t *follow_unreachable_state(const json_t *last, const char *reason)
                      "lease_remaining_ms", 0, "reason", reason);
 }
 
-static json_t *lock_unreachable(const char *lock, const char *reason)
+static json_t *make_unreachable_lock_state(const char *lock, const char *reason)
 {
     struct buf text = BUF_INIT;
-    struct jw j = jw_open(&text);
+    struct jw j = jw_begin_object(&text);
 
-    jw_bytes(&j, "lock", lock, strlen(lock));
+    jw_str_or_base64(&j, "lock", lock, strlen(lock));
     jw_str(&j, "state", "unreachable");
     jw_bool(&j, "is_leader", false);
     jw_null(&j, "value");
@@ -83,14 +83,16 @@ static json_t *lock_unreachable(const char *lock, const char *reason)
 
 static void set_newest_state(struct follow *f, json_t *state)
 {
-    json_decref(f->newest);
-    f->newest = state;
+    json_decref(f->newest_state);
+    f->newest_state = state;
 }
 
-static bool hooks_know_the_loss(const struct follow *f)
+static bool hooks_got_unreachable_state(const struct follow *f)
 {
-    return !f->newest || (f->lost && round_deadline(&f->round) == UINT64_MAX && !f->round.open &&
-                          !follow_states_differ(f->round.state, f->newest));
+    return !f->newest_state ||
+           (f->is_raftd_lost && round_next_step_at(&f->hook_round) == UINT64_MAX &&
+            !f->hook_round.is_in_progress &&
+            !follow_states_differ(f->hook_round.last_reported_state, f->newest_state));
 }
 
 /* Handles a lost connection to raftd. Hooks get the state "unreachable" at once, so that no program
@@ -98,15 +100,17 @@ static bool hooks_know_the_loss(const struct follow *f)
 static void handle_lost_raftd(struct follow *f, const struct ctl_error *e)
 {
     /* The path cannot be a socket, or raftd refuses to show the lock. */
-    if (e->code == -RD_EUSAGE || (f->stream.is_refused && hooks_know_the_loss(f))) {
-        f->code = e->code;
+    if (e->code == -RD_EUSAGE ||
+        (f->stream.is_lock_watch_refused && hooks_got_unreachable_state(f))) {
+        f->error_code = e->code;
         *f->error = *e;
-    } else if (!f->lost) {
-        json_t *gone = f->stream.lock ? lock_unreachable(f->stream.lock, e->message)
-                                      : follow_unreachable_state(f->newest, e->message);
+    } else if (!f->is_raftd_lost) {
+        json_t *gone = f->stream.lock_name
+                           ? make_unreachable_lock_state(f->stream.lock_name, e->message)
+                           : follow_unreachable_state(f->newest_state, e->message);
         ctl_note(f->ctl, "raftctl: follow: %s. Trying again until it answers", e->message);
         set_newest_state(f, gone);
-        f->lost = true;
+        f->is_raftd_lost = true;
     }
 }
 
@@ -118,10 +122,10 @@ static void step_stream(struct follow *f)
     if (stream_step(&f->stream, &state, &e)) {
         handle_lost_raftd(f, &e);
     } else if (state) {
-        if (f->lost) {
-            ctl_note(f->ctl, "raftctl: follow: raftd at %s answers", f->ctl->socket);
+        if (f->is_raftd_lost) {
+            ctl_note(f->ctl, "raftctl: follow: raftd at %s answers", f->ctl->socket_path);
         }
-        f->lost = false;
+        f->is_raftd_lost = false;
         set_newest_state(f, state);
     }
 }
@@ -130,9 +134,9 @@ static void step_stream(struct follow *f)
 
 /* Blocks the signals that `follow` handles, and returns a signalfd for them, or -1. Signals that
  * are ignored (nohup) stay ignored. */
-static int signals_open(void)
+static int open_signal_fd(void)
 {
-    const sigset_t set = ctl_signals((const int[]){SIGCHLD, SIGTERM, SIGINT, SIGHUP, 0});
+    const sigset_t set = ctl_signal_set((const int[]){SIGCHLD, SIGTERM, SIGINT, SIGHUP, 0});
 
     (void)signal(SIGCHLD, SIG_DFL); /* if it were ignored, no child could be waited for */
     (void)pthread_sigmask(SIG_BLOCK, &set, NULL);
@@ -145,68 +149,69 @@ static void read_signals(struct follow *f)
 {
     struct signalfd_siginfo info;
 
-    while (read(f->signals, &info, sizeof info) == (ssize_t)sizeof info) {
+    while (read(f->signal_fd, &info, sizeof info) == (ssize_t)sizeof info) {
         if (info.ssi_signo != SIGCHLD) {
-            round_stop(&f->round, f->stops ? 0 : STOP_GRACE_MS);
-            f->stops = true;
+            round_stop(&f->hook_round, f->is_stopping ? 0 : STOP_GRACE_MS);
+            f->is_stopping = true;
         }
     }
 }
 
-static void wait_for_news(const struct follow *f)
+static void wait_for_events(const struct follow *f)
 {
-    struct pollfd p[2] = {{.fd = f->signals, .events = POLLIN},
-                          {.fd = f->stops ? -1 : client_fd(f->ctl->client), .events = POLLIN}};
-    uint64_t due = mono_earlier(round_deadline(&f->round),
-                                f->stops ? UINT64_MAX : stream_deadline(&f->stream));
+    struct pollfd p[2] = {
+        {.fd = f->signal_fd, .events = POLLIN},
+        {.fd = f->is_stopping ? -1 : client_fd(f->ctl->client), .events = POLLIN}};
+    uint64_t due = mono_earlier(round_next_step_at(&f->hook_round),
+                                f->is_stopping ? UINT64_MAX : stream_next_step_at(&f->stream));
     uint64_t now = mono_now_ms();
     uint64_t left = due > now ? due - now : 0;
     (void)poll(p, 2, (int)min_u64(left, WAIT_MAX_MS));
 }
 
-static bool hooks_are_behind(const struct follow *f)
+static bool has_new_state_for_hooks(const struct follow *f)
 {
-    return !f->stops && !f->round.open && f->newest &&
-           follow_states_differ(f->round.state, f->newest);
+    return !f->is_stopping && !f->hook_round.is_in_progress && f->newest_state &&
+           follow_states_differ(f->hook_round.last_reported_state, f->newest_state);
 }
 
-static void step_round(struct follow *f)
+static void step_hook_round(struct follow *f)
 {
-    if (hooks_are_behind(f)) {
-        round_begin(&f->round, f->newest);
+    if (has_new_state_for_hooks(f)) {
+        round_begin(&f->hook_round, f->newest_state);
     }
-    int code = round_step(&f->round, f->error);
-    f->code = f->code ? f->code : code;
-    if (f->code && !f->stops) {
-        round_stop(&f->round, STOP_GRACE_MS);
-        f->stops = true;
+    int code = round_step(&f->hook_round, f->error);
+    f->error_code = f->error_code ? f->error_code : code;
+    if (f->error_code && !f->is_stopping) {
+        round_stop(&f->hook_round, STOP_GRACE_MS);
+        f->is_stopping = true;
     }
 }
 
-static void step(struct follow *f)
+static void step_follow_loop(struct follow *f)
 {
     read_signals(f);
-    if (!f->stops) {
+    if (!f->is_stopping) {
         step_stream(f);
     }
     do {
-        step_round(f);
-    } while (hooks_are_behind(f));
+        step_hook_round(f);
+    } while (has_new_state_for_hooks(f));
 }
 
 /* Checks the path of --hook at the start, because a mistake would otherwise be noticed only at the
  * next change of the leader. Returns 0 or -RD_EUSAGE. */
-static int check_hooks(const struct ctl *ctl, const char *path, struct ctl_error *e)
+static int check_hook_path(const struct ctl *ctl, const char *path, struct ctl_error *e)
 {
     struct hook_list list = {0};
-    int code = hook_list_make(path, &list, e);
+    int code = hook_list_scan_path(path, &list, e);
 
     if (code == 0 && list.count == 0) {
         ctl_note(ctl, "raftctl: follow: there is no hook in %s yet", path);
     }
-    if (list.unusable) {
-        ctl_note(ctl, "raftctl: follow: the hook %s %s. It is not run", list.unusable,
-                 hook_list_trouble(&list));
+    if (list.unusable_hook_path) {
+        ctl_note(ctl, "raftctl: follow: the hook %s %s. It is not run", list.unusable_hook_path,
+                 hook_list_describe_unusable(&list));
     }
     hook_list_done(&list);
     return code;
@@ -216,26 +221,28 @@ int follow_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *
 {
     struct follow f = {.ctl = ctl, .error = e};
 
-    if (lock_state_check_name(inv, e) || check_hooks(ctl, inv->text[OPT_HOOK], e)) {
+    if (lock_state_check_name(inv, e) || check_hook_path(ctl, inv->text[OPT_HOOK], e)) {
         return e->code;
     }
-    ctl_never_block();
-    f.signals = signals_open();
-    if (f.signals < 0) {
+    ctl_set_stderr_nonblocking();
+    f.signal_fd = open_signal_fd();
+    if (f.signal_fd < 0) {
         return ctl_fail(e, -RD_EINVALID, "cannot wait for signals");
     }
-    f.stream = (struct follow_stream){.ctl = ctl,
-                                      .lock = inv->text[OPT_LOCK],
-                                      .silence_ms = options_number(inv, OPT_TIMEOUT, SILENCE_MS)};
-    round_init(&f.round, inv->text[OPT_HOOK]);
-    f.round.timeout_ms = options_number(inv, OPT_HOOK_TIMEOUT, HOOK_TIMEOUT_MS);
-    f.round.json = ctl->json;
-    for (step(&f); !f.stops || f.round.hook.runs; step(&f)) {
-        wait_for_news(&f);
+    f.stream =
+        (struct follow_stream){.ctl = ctl,
+                               .lock_name = inv->text[OPT_LOCK],
+                               .silence_timeout_ms = options_number(inv, OPT_TIMEOUT, SILENCE_MS)};
+    round_init(&f.hook_round, inv->text[OPT_HOOK]);
+    f.hook_round.hook_timeout_ms = options_number(inv, OPT_HOOK_TIMEOUT, HOOK_TIMEOUT_MS);
+    f.hook_round.prints_json = ctl->prints_json;
+    for (step_follow_loop(&f); !f.is_stopping || f.hook_round.hook_runner.is_running;
+         step_follow_loop(&f)) {
+        wait_for_events(&f);
     }
-    round_done(&f.round);
+    round_done(&f.hook_round);
     client_close(&ctl->client);
-    json_decref(f.newest);
-    (void)close(f.signals);
-    return f.code;
+    json_decref(f.newest_state);
+    (void)close(f.signal_fd);
+    return f.error_code;
 }

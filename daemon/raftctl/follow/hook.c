@@ -17,8 +17,8 @@ enum variable_kind { VARIABLE_EVENT, VARIABLE_TEXT, VARIABLE_BOOL, VARIABLE_NUMB
 static const struct hook_variable {
     const char *name; /* of the variable, with its = */
     enum variable_kind kind;
-    bool of_leader; /* the field is in the state's object `leader` */
-    const char *key;
+    bool is_in_leader_object; /* the field is in the state's object `leader` */
+    const char *json_field;
 } hook_variables[] = {
     {"RAFTD_EVENT=", VARIABLE_EVENT, false, ""},
     {"RAFTD_STATE=", VARIABLE_TEXT, false, "state"},
@@ -37,17 +37,17 @@ static const struct hook_variable {
 /* the last 4 rows are for locks */
 enum { VARIABLE_COUNT = sizeof hook_variables / sizeof hook_variables[0], LOCK_VARIABLES = 4 };
 
-static void put_variable(struct buf *out, const struct hook_variable *t, const char *event,
-                         const json_t *state)
+static void put_environment_variable(struct buf *out, const struct hook_variable *t,
+                                     const char *event, const json_t *state)
 {
-    const json_t *object = t->of_leader ? json_object_get(state, "leader") : state;
-    const json_t *field = json_object_get(object, t->key);
+    const json_t *object = t->is_in_leader_object ? json_object_get(state, "leader") : state;
+    const json_t *field = json_object_get(object, t->json_field);
 
     buf_put_str(out, t->name);
     if (t->kind == VARIABLE_EVENT) {
         buf_put_str(out, event);
     } else if (t->kind == VARIABLE_TEXT) {
-        (void)answer_bytes(object, t->key, out); /* the variable ends at a zero byte */
+        (void)answer_put_bytes(object, t->json_field, out); /* the variable ends at a zero byte */
     } else if (t->kind == VARIABLE_BOOL) {
         buf_put_str(out, json_is_true(field) ? "1" : "0");
     } else if (json_is_integer(field)) {
@@ -86,7 +86,7 @@ static char **environment_new(const char *event, const json_t *state,
         }
     }
     for (int i = 0; i < variables_count; i++) {
-        put_variable(&variables[i], &hook_variables[i], event, state);
+        put_environment_variable(&variables[i], &hook_variables[i], event, state);
         made[used++] = (char *)variables[i].data;
     }
     return made;
@@ -111,11 +111,11 @@ void hook_start(struct runner *hook, const char *path, const char *event, const 
         .environment = environment,
         .input = buf_str(&input),
         .output = RUNNER_INHERITED,
-        .reset = ctl_signals((const int[]){SIGTERM, SIGINT, SIGQUIT, SIGPIPE, 0}),
+        .default_signals = ctl_signal_set((const int[]){SIGTERM, SIGINT, SIGQUIT, SIGPIPE, 0}),
         .limit_ms = timeout_ms,
-        .has_grace = true,
+        .sends_sigterm_first = true,
         .outlives_parent = true,
-        .spares_group = true};
+        .keeps_process_group = true};
     runner_start(hook, &task);
     mem_free(environment);
     for (size_t i = 0; i < VARIABLE_COUNT; i++) {

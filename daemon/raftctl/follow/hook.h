@@ -8,7 +8,7 @@
 
 /* Starts a hook program without arguments, in its own process group. Its standard input has the
  * state and a newline, and its environment has the state's fields as RAFTD_... variables. A
- * `timeout_ms` of 0 means no limit. Call runner_step() on SIGCHLD, and at runner_due(). */
+ * `timeout_ms` of 0 means no limit. Call runner_step() on SIGCHLD, and at runner_next_step_at(). */
 void hook_start(struct runner *hook, const char *path, const char *event, const json_t *state,
                 uint64_t timeout_ms);
 

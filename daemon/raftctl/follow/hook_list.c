@@ -11,7 +11,7 @@
 #include "base/mem.h"
 #include "client/error.h"
 
-bool hook_list_is_name(const char *name)
+bool hook_list_is_valid_name(const char *name)
 {
     static const char letters[] =
         "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-.";
@@ -35,7 +35,7 @@ static bool is_file(const char *path)
     return stat(path, &st) == 0 && S_ISREG(st.st_mode);
 }
 
-static bool is_program(const char *path)
+static bool is_executable_file(const char *path)
 {
     return is_file(path) && access(path, X_OK) == 0;
 }
@@ -47,10 +47,10 @@ static bool is_dangling_link(const char *path)
     return stat(path, &st) != 0 && lstat(path, &st) == 0;
 }
 
-const char *hook_list_trouble(const struct hook_list *l)
+const char *hook_list_describe_unusable(const struct hook_list *l)
 {
-    return is_dangling_link(l->unusable) ? "is a link to nothing: mend it, or delete it"
-                                         : "is not executable: chmod +x it, or delete it";
+    return is_dangling_link(l->unusable_hook_path) ? "is a link to nothing: mend it, or delete it"
+                                                   : "is not executable: chmod +x it, or delete it";
 }
 
 void hook_list_add(struct hook_list *l, const char *path)
@@ -69,7 +69,7 @@ bool hook_list_has(const struct hook_list *l, const char *path)
     return i < l->count;
 }
 
-static int by_bytes(const void *a, const void *b)
+static int compare_paths(const void *a, const void *b)
 {
     return strcmp(*(char *const *)a, *(char *const *)b);
 }
@@ -87,25 +87,25 @@ static int list_directory(const char *path, struct hook_list *out, struct ctl_er
     for (struct dirent *entry = readdir(stream); entry; entry = readdir(stream)) {
         file.size = 0;
         buf_printf(&file, "%s/%s", path, entry->d_name);
-        if (!hook_list_is_name(entry->d_name) ||
+        if (!hook_list_is_valid_name(entry->d_name) ||
             !(is_file(buf_str(&file)) || is_dangling_link(buf_str(&file)))) {
             continue;
         }
-        if (is_program(buf_str(&file))) {
+        if (is_executable_file(buf_str(&file))) {
             hook_list_add(out, buf_str(&file));
-        } else if (!out->unusable) {
-            out->unusable = mem_strdup(buf_str(&file));
+        } else if (!out->unusable_hook_path) {
+            out->unusable_hook_path = mem_strdup(buf_str(&file));
         }
     }
     (void)closedir(stream);
     buf_done(&file);
     if (out->count) {
-        qsort(out->paths, out->count, sizeof *out->paths, by_bytes);
+        qsort(out->paths, out->count, sizeof *out->paths, compare_paths);
     }
     return 0;
 }
 
-int hook_list_make(const char *path, struct hook_list *out, struct ctl_error *e)
+int hook_list_scan_path(const char *path, struct hook_list *out, struct ctl_error *e)
 {
     struct stat st;
 
@@ -123,7 +123,7 @@ int hook_list_make(const char *path, struct hook_list *out, struct ctl_error *e)
     if (S_ISDIR(st.st_mode)) {
         return list_directory(path, out, e);
     }
-    if (!is_program(path)) {
+    if (!is_executable_file(path)) {
         return ctl_fail(e, -RD_EUSAGE,
                         "--hook: '%s' is neither a directory nor an executable file%s", path,
                         S_ISREG(st.st_mode) ? ": chmod +x it" : "");
@@ -138,6 +138,6 @@ void hook_list_done(struct hook_list *l)
         mem_free(l->paths[i]);
     }
     mem_free(l->paths);
-    mem_free(l->unusable);
+    mem_free(l->unusable_hook_path);
     *l = (struct hook_list){0};
 }

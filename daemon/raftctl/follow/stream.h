@@ -15,15 +15,15 @@
 struct
     follow_stream {  /* the caller sets the first three fields, and closes ctl->client at the end */
     struct ctl *ctl; /* borrowed; ctl->client is the connection, NULL if there is none */
-    const char *lock;    /* borrowed; NULL to follow the leader */
-    uint64_t silence_ms; /* after this time without an answer raftd counts as lost */
-    uint64_t watch_id, probe_id;
-    bool probe_open;
-    bool is_refused; /* raftd does not give this client the stream of the lock */
-    bool live;       /* a state has come on this connection */
-    uint64_t heard;  /* when raftd last sent something */
-    uint64_t next;   /* when to connect or, if connected, to probe */
-    struct retry retry;
+    const char *lock_name;       /* borrowed; NULL to follow the leader */
+    uint64_t silence_timeout_ms; /* after this time without an answer raftd counts as lost */
+    uint64_t watch_request_id, probe_request_id;
+    bool awaits_probe_reply;
+    bool is_lock_watch_refused;        /* raftd does not give this client the stream of the lock */
+    bool has_received_state;           /* a state has come on this connection */
+    uint64_t last_heard_at;            /* when raftd last sent something */
+    uint64_t next_connect_or_probe_at; /* when to connect or, if connected, to probe */
+    struct retry reconnect_backoff;
 };
 
 /* Connects, receives and probes as far as that is possible without blocking. Returns 0 and sets
@@ -33,6 +33,6 @@ int stream_step(struct follow_stream *s, json_t **state, struct ctl_error *e);
 
 /* Returns the time at which stream_step() has to be called next. Also call it when ctl->client is
  * readable. */
-uint64_t stream_deadline(const struct follow_stream *s);
+uint64_t stream_next_step_at(const struct follow_stream *s);
 
 #endif

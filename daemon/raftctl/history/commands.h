@@ -5,8 +5,8 @@
 
 #include "client/command.h"
 
-fill_fn timeline_fill; /* these three are for `history`, with and without --all */
-call_fn timeline_ask;
+fill_fn timeline_fill_request; /* these three are for `history`, with and without --all */
+call_fn timeline_fetch;
 render_fn timeline_render;
 run_fn report_run;
 extern const char history_details[], report_details[];

@@ -7,8 +7,8 @@
 
 /* The second group of each match is replaced. A line may have been cut before a closing quote. */
 static const struct {
-    const char *sign; /* lines without it are not searched */
-    const char *pattern, *instead;
+    const char *trigger_substring; /* lines without it are not searched */
+    const char *pattern, *replacement;
 } rules[] = {
     {"\":\"", "\"(uri|value|value_base64)\":\"(([^\"\\]|\\\\.)*)", "hidden"},
     {" with fence", "(: )(.*) holds .* with fence", "(hidden)"},
@@ -18,18 +18,18 @@ static const struct {
 };
 enum { RULES = sizeof rules / sizeof *rules, GROUPS = 3 };
 
-static void apply(size_t rule, const regex_t *pattern, struct buf *line)
+static void apply_redaction_rule(size_t rule, const regex_t *pattern, struct buf *line)
 {
     const char *rest = buf_str(line);
     struct buf result = BUF_INIT;
     regmatch_t found[GROUPS];
 
-    if (!strstr(rest, rules[rule].sign)) {
+    if (!strstr(rest, rules[rule].trigger_substring)) {
         return;
     }
     while (regexec(pattern, rest, GROUPS, found, 0) == 0) {
         buf_put(&result, rest, (size_t)found[2].rm_so);
-        buf_put_str(&result, rules[rule].instead);
+        buf_put_str(&result, rules[rule].replacement);
         rest += found[2].rm_eo;
     }
     buf_put_str(&result, rest);
@@ -53,7 +53,7 @@ void secrets_hide(struct buf *text, struct buf *out)
         line.size = 0;
         buf_put(&line, at, (size_t)(end - at));
         for (size_t i = 0; i < RULES; i++) {
-            apply(i, &patterns[i], &line);
+            apply_redaction_rule(i, &patterns[i], &line);
         }
         buf_printf(out, "%s\n", buf_str(&line));
     }

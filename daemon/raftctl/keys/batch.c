@@ -30,24 +30,24 @@ enum {
 
 /* ---- Commands ---- */
 
-static int parse(const struct command *commands, const struct shell_words *words,
-                 struct invocation *inv, struct ctl_error *e)
+static int parse_batch_command(const struct command *commands, const struct shell_words *words,
+                               struct invocation *inv, struct ctl_error *e)
 {
     int code = options_parse(commands, words->count, words->word, inv, e);
 
     if (code) {
         return code;
     }
-    if (inv->set[OPT_WATCH]) {
+    if (inv->given[OPT_WATCH]) {
         return ctl_fail(e, -RD_EUSAGE, "--watch never ends, so it is not possible in a batch");
     }
-    if (inv->set[OPT_DRY_RUN]) {
+    if (inv->given[OPT_DRY_RUN]) {
         return ctl_fail(e, -RD_EUSAGE, "--dry-run is not possible in a batch");
     }
-    if (inv->set[OPT_HELP] || inv->set[OPT_VERSION] || inv->set[OPT_SOCKET]) {
+    if (inv->given[OPT_HELP] || inv->given[OPT_VERSION] || inv->given[OPT_SOCKET]) {
         return ctl_fail(e, -RD_EUSAGE, "--help, --version and --socket mean nothing in a batch");
     }
-    if (inv->command->run || inv->command->no_batch) {
+    if (inv->command->run || inv->command->is_barred_from_batch) {
         return ctl_fail(e, -RD_EUSAGE, "%s cannot run in a batch", inv->command->name);
     }
     return 0;
@@ -55,15 +55,16 @@ static int parse(const struct command *commands, const struct shell_words *words
 
 /* Returns true if the text is a valid command for a batch. With `all_args`, it must also have its
  * optional arguments. */
-static bool is_command(const struct command *commands, const char *text, size_t size, bool all_args)
+static bool is_valid_batch_command(const struct command *commands, const char *text, size_t size,
+                                   bool all_args)
 {
     struct shell_words words = {0};
     struct invocation inv;
     struct ctl_error ignored = {0};
     const char *why;
     bool valid = words_split(text, size, &words, &why) == 0 && words.count > 0 &&
-                 parse(commands, &words, &inv, &ignored) == 0 &&
-                 (!all_args || inv.args_count == command_args(inv.command).max);
+                 parse_batch_command(commands, &words, &inv, &ignored) == 0 &&
+                 (!all_args || inv.args_count == command_arg_limits(inv.command).max);
 
     words_done(&words);
     return valid;
@@ -71,12 +72,12 @@ static bool is_command(const struct command *commands, const char *text, size_t 
 
 /* Returns true if the text after a ';' begins with a valid command, which must not be dropped as a
  * comment. */
-static bool begins_command(const struct command *commands, const char *text, size_t size)
+static bool begins_with_command(const struct command *commands, const char *text, size_t size)
 {
     const char *end = memchr(text, ';', size);
 
-    return is_command(commands, text, size, false) ||
-           (end && is_command(commands, text, (size_t)(end - text), false));
+    return is_valid_batch_command(commands, text, size, false) ||
+           (end && is_valid_batch_command(commands, text, (size_t)(end - text), false));
 }
 
 /* Returns the length of the line without a trailing ';' comment. Keys and values may begin with
@@ -84,14 +85,15 @@ static bool begins_command(const struct command *commands, const char *text, siz
  * In place of an optional argument, it also needs a blank after it. */
 static size_t size_without_comment(const struct command *commands, const char *text, size_t size)
 {
-    if (size == 0 || !memchr(text, ';', size) || is_command(commands, text, size, false)) {
+    if (size == 0 || !memchr(text, ';', size) ||
+        is_valid_batch_command(commands, text, size, false)) {
         return size;
     }
     size_t at = words_find_semicolon(text, size, 0);
     for (int i = 0; i < WORDS_MAX && at < size; i++) {
         bool alone = at + 1 == size || isspace((unsigned char)text[at + 1]);
-        if (is_command(commands, text, at, !alone)) {
-            return begins_command(commands, text + at + 1, size - at - 1) ? size : at;
+        if (is_valid_batch_command(commands, text, at, !alone)) {
+            return begins_with_command(commands, text + at + 1, size - at - 1) ? size : at;
         }
         at = words_find_semicolon(text, size, at);
     }
@@ -101,45 +103,46 @@ static size_t size_without_comment(const struct command *commands, const char *t
 struct command_batch {
     struct ctl *ctl;
     struct pipeline *pipeline;
-    struct buf in;
-    struct text_reader lines;
-    bool lost;   /* the connection to raftd was lost */
-    bool failed; /* one or more lines failed */
+    struct buf stdin_buffer;
+    struct text_reader line_reader;
+    bool is_connection_lost; /* the connection to raftd was lost */
+    bool has_failed_line;    /* one or more lines failed */
 };
 
 /* Prints the answer to one line, and records a failure. This is also the callback of the
  * pipeline. */
-static int print(void *arg, int code, struct buf *text, struct ctl_error *e)
+static int print_line_answer(void *arg, int code, struct buf *text, struct ctl_error *e)
 {
     struct command_batch *b = arg;
 
-    b->failed = b->failed || code;
+    b->has_failed_line = b->has_failed_line || code;
     return ctl_write_line(text, e);
 }
 
 /* Prints the error of a line, after the answers to all earlier lines. */
-static int refuse(struct command_batch *b, struct ctl_error *why, struct ctl_error *e)
+static int print_line_error(struct command_batch *b, struct ctl_error *why, struct ctl_error *e)
 {
     struct buf out = BUF_INIT;
     int code = pipeline_drain(b->pipeline, e);
 
-    why->line = b->lines.number;
-    ctl_error_json(why, &out);
-    code = code ? code : print(b, why->code, &out, e);
+    why->input_line = b->line_reader.line_number;
+    ctl_put_error_json(why, &out);
+    code = code ? code : print_line_answer(b, why->code, &out, e);
     buf_done(&out);
     return code;
 }
 
-static int execute(struct command_batch *b, const struct invocation *inv, struct ctl_error *e)
+static int execute_unpipelined(struct command_batch *b, const struct invocation *inv,
+                               struct ctl_error *e)
 {
     struct ctl_error why = {0};
     struct buf out = BUF_INIT;
     bool connected = b->ctl->client != NULL;
-    int status = command_call(b->ctl, inv, &out, &why);
-    int code = status < 0 ? refuse(b, &why, e) : print(b, 0, &out, e);
+    int status = command_fetch_answer(b->ctl, inv, &out, &why);
+    int code = status < 0 ? print_line_error(b, &why, e) : print_line_answer(b, 0, &out, e);
 
     if (status == -RD_EDAEMON || (connected && !b->ctl->client)) {
-        b->lost = true;
+        b->is_connection_lost = true;
     }
     buf_done(&out);
     return code;
@@ -147,22 +150,23 @@ static int execute(struct command_batch *b, const struct invocation *inv, struct
 
 /* Runs one command of the batch. Returns 0, or a negative code if standard output cannot be
  * written. */
-static int run_words(struct command_batch *b, const struct shell_words *words, struct ctl_error *e)
+static int run_split_command(struct command_batch *b, const struct shell_words *words,
+                             struct ctl_error *e)
 {
     struct invocation inv;
     struct ctl_error why = {0};
     const char *lookalike = text_find_lookalike(words->word[0], strlen(words->word[0]));
 
     if (lookalike ? ctl_fail(&why, -RD_EINVALID, "%s", lookalike)
-                  : parse(b->ctl->commands, words, &inv, &why)) {
-        return refuse(b, &why, e);
+                  : parse_batch_command(b->ctl->command_table, words, &inv, &why)) {
+        return print_line_error(b, &why, e);
     }
     inv.is_batch_line = true;
-    if (pipeline_accepts(&inv)) {
-        return pipeline_send(b->pipeline, &inv, b->lines.number, e);
+    if (pipeline_accepts_command(&inv)) {
+        return pipeline_send(b->pipeline, &inv, b->line_reader.line_number, e);
     }
     int code = pipeline_drain(b->pipeline, e);
-    return code ? code : execute(b, &inv, e);
+    return code ? code : execute_unpipelined(b, &inv, e);
 }
 
 static int run_line(struct command_batch *b, const struct text_line *line, struct ctl_error *e)
@@ -173,49 +177,50 @@ static int run_line(struct command_batch *b, const struct text_line *line, struc
 
     if (line->error) {
         (void)ctl_fail(&why, -RD_EINVALID, "%s", line->error);
-        return refuse(b, &why, e);
+        return print_line_error(b, &why, e);
     }
     if (line->is_too_long) {
         (void)ctl_fail(&why, -RD_ETOO_LARGE, "the line is longer than the limit, %d bytes",
                        LINE_SIZE_MAX);
-        return refuse(b, &why, e);
+        return print_line_error(b, &why, e);
     }
-    size_t size = size_without_comment(b->ctl->commands, line->text, line->size);
+    size_t size = size_without_comment(b->ctl->command_table, line->text, line->size);
     if (words_split(line->text, size, &words, &split_why)) {
         (void)ctl_fail(&why, -RD_EINVALID, "%s", split_why);
-        return refuse(b, &why, e);
+        return print_line_error(b, &why, e);
     }
-    int code = words.count ? run_words(b, &words, e) : 0; /* no words: a blank line or a comment */
+    int code =
+        words.count ? run_split_command(b, &words, e) : 0; /* no words: a blank line or a comment */
     words_done(&words);
     return code;
 }
 
-static int read_more(struct command_batch *b, struct ctl_error *e)
+static int read_more_input(struct command_batch *b, struct ctl_error *e)
 {
-    text_drop_read_lines(&b->lines, &b->in);
-    const int code = ctl_read(&b->in, b->in.size + 1);
+    text_drop_read_lines(&b->line_reader, &b->stdin_buffer);
+    const int code = ctl_read_stdin(&b->stdin_buffer, b->stdin_buffer.size + 1);
 
-    b->lines.has_ended = code == 0;
+    b->line_reader.has_input_ended = code == 0;
     return code < 0 ? ctl_fail(e, -RD_EINVALID, "cannot read standard input: %s", err_text(code))
                     : 0;
 }
 
-static int run_all(struct command_batch *b, struct ctl_error *e)
+static int run_all_lines(struct command_batch *b, struct ctl_error *e)
 {
     struct text_line line;
     int code = 0;
 
     while (code == 0) {
-        if (text_next_line(&b->lines, &line)) {
+        if (text_next_line(&b->line_reader, &line)) {
             code = run_line(b, &line, e);
             continue;
         }
         /* A program may write the next line only after it has read the answer to the last one. */
         code = pipeline_drain(b->pipeline, e);
-        if (code || b->lines.has_ended) {
+        if (code || b->line_reader.has_input_ended) {
             break;
         }
-        code = read_more(b, e);
+        code = read_more_input(b, e);
     }
     return code;
 }
@@ -223,18 +228,18 @@ static int run_all(struct command_batch *b, struct ctl_error *e)
 int batch_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
     struct command_batch b = {.ctl = ctl,
-                              .pipeline = pipeline_new(ctl, print, &b),
-                              .lines = {.in = &b.in, .line_max = LINE_SIZE_MAX}};
+                              .pipeline = pipeline_new(ctl, print_line_answer, &b),
+                              .line_reader = {.input = &b.stdin_buffer, .line_max = LINE_SIZE_MAX}};
 
     (void)inv;
-    ctl->batch = true;
-    int code = client_open(ctl->socket, ctl_deadline(ctl->timeout_ms), &ctl->client, e);
-    code = code ? code : run_all(&b, e);
-    bool lost = b.lost || pipeline_lost(b.pipeline);
+    ctl->is_batch_mode = true;
+    int code = client_open(ctl->socket_path, ctl_deadline_in(ctl->timeout_ms), &ctl->client, e);
+    code = code ? code : run_all_lines(&b, e);
+    bool lost = b.is_connection_lost || pipeline_lost_connection(b.pipeline);
     pipeline_free(b.pipeline);
-    buf_done(&b.in);
+    buf_done(&b.stdin_buffer);
     if (code) {
         return code;
     }
-    return lost ? err_exit_ctl(-RD_EDAEMON) : b.failed;
+    return lost ? err_raftctl_exit_status(-RD_EDAEMON) : b.has_failed_line;
 }

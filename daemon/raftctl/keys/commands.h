@@ -18,6 +18,6 @@ run_fn watch_key_run;
 run_fn export_run;
 call_fn keys_list; /* one request, unless the list is too large for one reply */
 extern const char list_details[];
-call_fn keys_delete; /* del --prefix; its answer is like that of `del` */
+call_fn keys_delete_prefix; /* del --prefix; its answer is like that of `del` */
 
 #endif

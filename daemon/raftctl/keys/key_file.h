@@ -11,7 +11,7 @@ struct state_quota {
 
 /* Reads the size limit and the present size of the state from raftd. Returns 0, or a negative code
  * and the error. */
-int state_quota_read(struct ctl *ctl, struct state_quota *out, struct ctl_error *e);
+int state_quota_fetch(struct ctl *ctl, struct state_quota *out, struct ctl_error *e);
 
 /* Reads the input of `import`, and adds its keys to `out`. `path` is NULL for standard input. A
  * large input is compared with the quota while it is read. Returns 0, or a negative code and the

@@ -13,11 +13,11 @@
 #include "raftctl/keys/key_list.h"
 
 /* Returns true if the text could be the beginning of JSON with keys. */
-bool key_json_may_be(const char *text, size_t size);
+bool key_json_may_be_json(const char *text, size_t size);
 
 /* Returns true if the input is meant as JSON, and not as the text of key_text.h, whose first key
  * may also begin with { or [. */
-bool key_json_is(const char *text, size_t size);
+bool key_json_is_json_input(const char *text, size_t size);
 
 /* Parses JSON documents, and adds their keys to `out`. Returns 0, or a negative code and the
  * error. */

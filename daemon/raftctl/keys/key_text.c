@@ -22,7 +22,7 @@ static const char lease_comment[] = "# lease ";
 
 /* Appends a key or a value with escapes. It also escapes a trailing blank, and with `escape_first`
  * the first character, which would otherwise be misread. */
-static void put_text(const struct buf *text, bool escape_first, struct buf *out)
+static void put_escaped_field(const struct buf *text, bool escape_first, struct buf *out)
 {
     const uint8_t *data = text->data;
     size_t size = text->size;
@@ -32,28 +32,28 @@ static void put_text(const struct buf *text, bool escape_first, struct buf *out)
         buf_printf(out, "\\x%02x", *data++);
         size--;
     }
-    terminal_escaped(out, data, size - escape_last);
+    terminal_put_escaped(out, data, size - escape_last);
     buf_put_str(out, escape_last ? "\\x20" : "");
 }
 
-static bool begins_with(const struct buf *text, const char *bytes)
+static bool begins_with_any_of(const struct buf *text, const char *bytes)
 {
     return text->size && text->data[0] && strchr(bytes, text->data[0]);
 }
 
-void key_text_put(const struct buf *key, const struct buf *value, struct buf *out)
+void key_text_put_line(const struct buf *key, const struct buf *value, struct buf *out)
 {
-    put_text(key, begins_with(key, " #\""), out);
+    put_escaped_field(key, begins_with_any_of(key, " #\""), out);
     buf_put_u8(out, '\t');
     if (value->size) {
-        put_text(value, begins_with(value, " \""), out);
+        put_escaped_field(value, begins_with_any_of(value, " \""), out);
     } else {
         buf_put_str(out, "\"\"");
     }
     buf_put_u8(out, '\n');
 }
 
-void key_text_put_lease(const char *lease, struct buf *out)
+void key_text_put_lease_comment(const char *lease, struct buf *out)
 {
     if (lease) {
         buf_printf(out, "%s%s\n", lease_comment, lease);
@@ -62,11 +62,11 @@ void key_text_put_lease(const char *lease, struct buf *out)
 
 /* ---- Reading ---- */
 
-struct piece {
-    const char *at, *end;
+struct text_span {
+    const char *begin, *end;
 };
 
-static struct piece trim(const char *at, const char *end)
+static struct text_span trim(const char *at, const char *end)
 {
     while (at < end && (*at == ' ' || *at == '\t')) {
         at++;
@@ -74,12 +74,12 @@ static struct piece trim(const char *at, const char *end)
     while (at < end && (end[-1] == ' ' || end[-1] == '\t')) {
         end--;
     }
-    return (struct piece){at, end};
+    return (struct text_span){at, end};
 }
 
 /* Decodes the escape after a backslash, and appends its byte. Returns the number of bytes read, or
  * 0 if the escape is invalid. */
-static size_t read_escape(const char *at, size_t left, struct buf *out)
+static size_t decode_escape(const char *at, size_t left, struct buf *out)
 {
     static const char plain[][2] = {{'n', '\n'}, {'t', '\t'}, {'\\', '\\'}};
 
@@ -99,14 +99,14 @@ static size_t read_escape(const char *at, size_t left, struct buf *out)
 
 /* Returns true if the text is quoted as in a spreadsheet, with each inner quote doubled: "say
  * ""hi""". */
-static bool is_quoted(struct piece text)
+static bool is_quoted(struct text_span text)
 {
     const char *last = text.end - 1;
 
-    if (text.end - text.at < 2 || *text.at != '"' || *last != '"') {
+    if (text.end - text.begin < 2 || *text.begin != '"' || *last != '"') {
         return false;
     }
-    for (const char *at = text.at + 1; at < last; at++) {
+    for (const char *at = text.begin + 1; at < last; at++) {
         if (*at != '"') {
             continue;
         }
@@ -118,59 +118,60 @@ static bool is_quoted(struct piece text)
     return true;
 }
 
-static bool read_text(struct piece text, struct buf *out)
+static bool unquote_and_unescape(struct text_span text, struct buf *out)
 {
     const bool quoted = is_quoted(text);
 
     out->size = 0;
-    text.at += quoted;
+    text.begin += quoted;
     text.end -= quoted;
-    while (text.at < text.end) {
-        if (*text.at == '\\') {
-            size_t size = read_escape(text.at + 1, (size_t)(text.end - text.at - 1), out);
+    while (text.begin < text.end) {
+        if (*text.begin == '\\') {
+            size_t size = decode_escape(text.begin + 1, (size_t)(text.end - text.begin - 1), out);
             if (size == 0) {
                 return false;
             }
-            text.at += 1 + size;
+            text.begin += 1 + size;
         } else {
-            buf_put_u8(out, (uint8_t)*text.at);
-            text.at += quoted && *text.at == '"' ? 2 : 1;
+            buf_put_u8(out, (uint8_t)*text.begin);
+            text.begin += quoted && *text.begin == '"' ? 2 : 1;
         }
     }
     return true;
 }
 
-int key_text_read(const char *line, size_t size, struct buf *key, struct buf *value,
-                  const char **why)
+int key_text_parse_line(const char *line, size_t size, struct buf *key, struct buf *value,
+                        const char **why)
 {
-    const struct piece all = trim(line, line + size);
+    const struct text_span all = trim(line, line + size);
 
-    if (all.at == all.end || *all.at == '#') {
+    if (all.begin == all.end || *all.begin == '#') {
         return 0;
     }
-    const char *tab = memchr(all.at, '\t', (size_t)(line + size - all.at));
+    const char *tab = memchr(all.begin, '\t', (size_t)(line + size - all.begin));
     if (!tab) {
         *why = "no tab after the key: a line is KEY, a tab, VALUE, and \"\" is the empty value";
         return -RD_EINVALID;
     }
-    if (!read_text(trim(all.at, tab), key) || !read_text(trim(tab, line + size), value)) {
+    if (!unquote_and_unescape(trim(all.begin, tab), key) ||
+        !unquote_and_unescape(trim(tab, line + size), value)) {
         *why = "a backslash is followed by other than n, t, \\ or xHH: write \\\\ for a backslash";
         return -RD_EINVALID;
     }
     return 1;
 }
 
-bool key_text_has_more_columns(const char *line, size_t size)
+bool key_text_has_third_column(const char *line, size_t size)
 {
-    const struct piece all = trim(line, line + size);
-    const char *tab = memchr(all.at, '\t', (size_t)(all.end - all.at));
-    const struct piece value = trim(tab ? tab : all.end, all.end);
+    const struct text_span all = trim(line, line + size);
+    const char *tab = memchr(all.begin, '\t', (size_t)(all.end - all.begin));
+    const struct text_span value = trim(tab ? tab : all.end, all.end);
 
-    return !is_quoted(value) && memchr(value.at, '\t', (size_t)(value.end - value.at));
+    return !is_quoted(value) && memchr(value.begin, '\t', (size_t)(value.end - value.begin));
 }
 
 /* Returns true if the first column of the text is one of `words`, ignoring case. */
-static bool is_one_of(const struct buf *text, const char *const *words)
+static bool first_column_is_one_of(const struct buf *text, const char *const *words)
 {
     const uint8_t *tab = text->size ? memchr(text->data, '\t', text->size) : NULL;
     const size_t size = tab ? (size_t)(tab - text->data) : text->size;
@@ -182,27 +183,27 @@ static bool is_one_of(const struct buf *text, const char *const *words)
     return *words != NULL;
 }
 
-bool key_text_is_title(const struct buf *key, const struct buf *value)
+bool key_text_is_title_row(const struct buf *key, const struct buf *value)
 {
     static const char *const keys[] = {"key",     "keys",      "name",   "path",
                                        "setting", "parameter", "option", NULL};
     static const char *const values[] = {"value", "values", "val", "data", "content", NULL};
 
-    return is_one_of(key, keys) && is_one_of(value, values);
+    return first_column_is_one_of(key, keys) && first_column_is_one_of(value, values);
 }
 
-static bool has_prefix(struct piece text, const char *prefix)
+static bool has_prefix(struct text_span text, const char *prefix)
 {
-    return (size_t)(text.end - text.at) >= strlen(prefix) &&
-           memcmp(text.at, prefix, strlen(prefix)) == 0;
+    return (size_t)(text.end - text.begin) >= strlen(prefix) &&
+           memcmp(text.begin, prefix, strlen(prefix)) == 0;
 }
 
-enum key_text_comment key_text_read_comment(const char *line, size_t size, struct buf *lease)
+enum key_text_comment_kind key_text_read_comment(const char *line, size_t size, struct buf *lease)
 {
-    const struct piece all = trim(line, line + size);
+    const struct text_span all = trim(line, line + size);
 
     if (has_prefix(all, lease_comment)) {
-        const char *id = all.at + strlen(lease_comment);
+        const char *id = all.begin + strlen(lease_comment);
 
         lease->size = 0;
         buf_put(lease, id, (size_t)(all.end - id));

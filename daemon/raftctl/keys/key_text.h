@@ -14,29 +14,29 @@ extern const char key_text_head[];
 #define KEY_TEXT_END "# the end of the export"
 
 /* Appends the line for a key and its value, with its newline. */
-void key_text_put(const struct buf *key, const struct buf *value, struct buf *out);
+void key_text_put_line(const struct buf *key, const struct buf *value, struct buf *out);
 /* Appends the comment that names the lease of the next key. Does nothing if `lease` is NULL. */
-void key_text_put_lease(const char *lease, struct buf *out);
+void key_text_put_lease_comment(const char *lease, struct buf *out);
 
 /* Parses a line without its line break into `key` and `value`, replacing their contents. Returns 1
  * for a key of any size, 0 for a blank line or a comment, or -RD_EINVALID with the reason in
  * *why. */
-int key_text_read(const char *line, size_t size, struct buf *key, struct buf *value,
-                  const char **why);
+int key_text_parse_line(const char *line, size_t size, struct buf *key, struct buf *value,
+                        const char **why);
 /* Returns true if a line with a key has a third tab-separated column. */
-bool key_text_has_more_columns(const char *line, size_t size);
+bool key_text_has_third_column(const char *line, size_t size);
 /* Returns true if the key and the value resemble the column titles of a spreadsheet. */
-bool key_text_is_title(const struct buf *key, const struct buf *value);
+bool key_text_is_title_row(const struct buf *key, const struct buf *value);
 
-enum key_text_comment {
+enum key_text_comment_kind {
     KEY_TEXT_OTHER,
     KEY_TEXT_HEAD,          /* the start of an export, so KEY_TEXT_END has to follow */
     KEY_TEXT_UNMARKED_HEAD, /* the start of an older export, which has no KEY_TEXT_END */
     KEY_TEXT_LAST,          /* KEY_TEXT_END */
 };
 
-/* Returns the meaning of a line without a key. If it is a comment of key_text_put_lease(), its lease
- * replaces the content of `lease`. */
-enum key_text_comment key_text_read_comment(const char *line, size_t size, struct buf *lease);
+/* Returns the meaning of a line without a key. If it is a comment of key_text_put_lease_comment(),
+ * its lease replaces the content of `lease`. */
+enum key_text_comment_kind key_text_read_comment(const char *line, size_t size, struct buf *lease);
 
 #endif

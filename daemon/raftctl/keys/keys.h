@@ -5,7 +5,7 @@
 #include "client/command.h"
 
 fill_fn fill_put, fill_list;
-fill_fn fill_with_key; /* get, del */
+fill_fn fill_get_or_del; /* get, del */
 
 render_fn render_put, render_get, render_del, render_list;
 

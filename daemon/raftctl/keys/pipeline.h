@@ -16,13 +16,13 @@ struct pipeline;
 typedef int pipeline_answer(void *arg, int code, struct buf *answer, struct ctl_error *e);
 
 /* Fills `e` from an answer whose code is not 0, and returns that code. */
-int pipeline_error(int code, const struct buf *answer, struct ctl_error *e);
+int pipeline_parse_error(int code, const struct buf *answer, struct ctl_error *e);
 
 struct pipeline *pipeline_new(struct ctl *ctl, pipeline_answer *answer, void *arg);
 void pipeline_free(struct pipeline *p); /* Frees the pipeline, which may be NULL. */
 
 /* Returns true if this command can be sent before earlier ones are answered. */
-bool pipeline_accepts(const struct invocation *inv);
+bool pipeline_accepts_command(const struct invocation *inv);
 
 /* Sends the command of input line `line`, after waiting for earlier answers if necessary. Returns
  * 0, or the error code of the answer callback. */
@@ -37,6 +37,6 @@ int pipeline_send_request(struct pipeline *p, const char *command, struct admin_
 int pipeline_drain(struct pipeline *p, struct ctl_error *e);
 
 /* Returns true if the connection to raftd was lost. */
-bool pipeline_lost(const struct pipeline *p);
+bool pipeline_lost_connection(const struct pipeline *p);
 
 #endif

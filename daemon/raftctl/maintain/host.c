@@ -27,7 +27,7 @@ enum { POLL_MS = 10, ASK_MS = 30000 };
 
 static const int termination_signals[] = {SIGHUP, SIGINT, SIGTERM, 0};
 
-static int status_of(pid_t pid)
+static int wait_for_exit_status(pid_t pid)
 {
     int status = 0;
 
@@ -42,17 +42,17 @@ static int status_of(pid_t pid)
 
 /* Forks, after resetting SIGCHLD, because a child leaves no exit status if that signal is
  * ignored. */
-static pid_t new_child(void)
+static pid_t fork_child(void)
 {
     (void)signal(SIGCHLD, SIG_DFL);
     return fork();
 }
 
-static void record_process(pid_t pid, const char *program)
+static void record_work_pid(pid_t pid, const char *program)
 {
     struct ctl_error e;
 
-    if (record_store_process(pid, program, &e)) {
+    if (record_store_work_pid(pid, program, &e)) {
         ctl_warn("maintain", "undrain will not know that %s runs: %s", program, e.message);
     }
 }
@@ -60,26 +60,26 @@ static void record_process(pid_t pid, const char *program)
 /* Records the child's process id, and then executes the program in the child. Until the exec, the
  * child shares the lock of the maintenance record, so a repeated command cannot miss the
  * process. */
-[[noreturn]] static void become_program(char *const *argv, const sigset_t *mask)
+[[noreturn]] static void exec_program_in_child(char *const *argv, const sigset_t *mask)
 {
-    record_process(getpid(), argv[0]);
-    interruption_catch(false);
+    record_work_pid(getpid(), argv[0]);
+    interruption_set_catching(false);
     (void)pthread_sigmask(SIG_SETMASK, mask, NULL);
     (void)execvp(argv[0], argv);
     const int error = errno;
     ctl_warn("maintain", "cannot run %s: %s", argv[0], err_text(-error));
-    _exit(spawn_status(error));
+    _exit(spawn_errno_to_exit_status(error));
 }
 
 struct signal_relay {
-    sigset_t awaited; /* these signals are blocked */
-    int number;       /* the last signal received; 0: none */
-    bool has_spread;  /* Ctrl-C has reached the whole process group */
+    sigset_t blocked_signals; /* these signals are blocked */
+    int last_signal;          /* the last signal received; 0: none */
+    bool group_got_signal;    /* Ctrl-C has reached the whole process group */
 };
 
 static sigset_t awaited_signals(void)
 {
-    sigset_t set = ctl_signals((const int[]){SIGCHLD, 0});
+    sigset_t set = ctl_signal_set((const int[]){SIGCHLD, 0});
     struct sigaction now;
 
     for (size_t i = 0; termination_signals[i]; i++) {
@@ -94,39 +94,39 @@ static sigset_t awaited_signals(void)
  * becomes a subreaper, because a shell dies of a signal without passing it on to its children. */
 static void forward_signal(const struct signal_relay *r, pid_t pid)
 {
-    if (r->number) {
+    if (r->last_signal) {
         (void)prctl(PR_SET_CHILD_SUBREAPER, 1UL);
     }
-    if (r->number && !r->has_spread) {
-        (void)kill(pid, r->number);
+    if (r->last_signal && !r->group_got_signal) {
+        (void)kill(pid, r->last_signal);
     }
 }
 
-static bool has_ended(pid_t pid)
+static bool has_child_exited(pid_t pid)
 {
     siginfo_t info = {0};
 
     return waitid(P_PID, (id_t)pid, &info, WEXITED | WNOHANG | WNOWAIT) || info.si_pid;
 }
 
-static int relay_until_end(struct signal_relay *r, pid_t pid)
+static int relay_signals_until_exit(struct signal_relay *r, pid_t pid)
 {
     siginfo_t info;
 
     forward_signal(r, pid);
-    while (!has_ended(pid)) {
-        if (sigwaitinfo(&r->awaited, &info) > 0 && info.si_signo != SIGCHLD) {
-            r->number = info.si_signo;
-            r->has_spread = info.si_signo == SIGINT && info.si_code == SI_KERNEL;
+    while (!has_child_exited(pid)) {
+        if (sigwaitinfo(&r->blocked_signals, &info) > 0 && info.si_signo != SIGCHLD) {
+            r->last_signal = info.si_signo;
+            r->group_got_signal = info.si_signo == SIGINT && info.si_code == SI_KERNEL;
             forward_signal(r, pid);
         }
     }
-    return status_of(pid);
+    return wait_for_exit_status(pid);
 }
 
 /* Returns the process id of an adopted child that is still in raftctl's process group, or 0 if
  * there is none. This skips the daemons that the program has started, which have left the group. */
-static pid_t next_orphan(void)
+static pid_t find_adopted_child(void)
 {
     const int fd = open("/proc/thread-self/children", O_RDONLY | O_CLOEXEC);
     char text[4096] = "", *at = text;
@@ -140,24 +140,24 @@ static pid_t next_orphan(void)
     return pid;
 }
 
-int host_run(char *const *argv)
+int host_run_program(char *const *argv)
 {
-    struct signal_relay r = {.awaited = awaited_signals()};
+    struct signal_relay r = {.blocked_signals = awaited_signals()};
     sigset_t mask;
 
-    (void)pthread_sigmask(SIG_BLOCK, &r.awaited, &mask);
-    r.number = interruption_signal();
-    pid_t pid = new_child();
+    (void)pthread_sigmask(SIG_BLOCK, &r.blocked_signals, &mask);
+    r.last_signal = interruption_caught_signal();
+    pid_t pid = fork_child();
     if (pid == 0) {
-        become_program(argv, &mask);
+        exec_program_in_child(argv, &mask);
     }
-    const int status = pid < 0 ? SUPERVISOR_FAILED : relay_until_end(&r, pid);
-    while (r.number && (pid = next_orphan()) != 0) {
-        record_process(pid, argv[0]);
-        (void)relay_until_end(&r, pid);
+    const int status = pid < 0 ? SUPERVISOR_FAILED : relay_signals_until_exit(&r, pid);
+    while (r.last_signal && (pid = find_adopted_child()) != 0) {
+        record_work_pid(pid, argv[0]);
+        (void)relay_signals_until_exit(&r, pid);
     }
-    if (r.number && !interruption_signal()) {
-        (void)raise(r.number);
+    if (r.last_signal && !interruption_caught_signal()) {
+        (void)raise(r.last_signal);
     }
     (void)pthread_sigmask(SIG_SETMASK, &mask, NULL);
     return status;
@@ -165,50 +165,51 @@ int host_run(char *const *argv)
 
 /* Returns a runner task for a script. The script gets no terminal, so it cannot prompt the user,
  * and Ctrl-C reaches only raftctl. */
-static struct runner_task task_of(const char *const *argv, uint64_t limit_ms)
+static struct runner_task make_runner_task(const char *const *argv, uint64_t limit_ms)
 {
     return (struct runner_task){.argv = argv,
                                 .program = strcmp(argv[0], "sh") == 0 ? "/bin/sh" : NULL,
                                 .output = RUNNER_ONE_FILE,
-                                .group = RUNNER_NEW_SESSION,
+                                .process_group_mode = RUNNER_NEW_SESSION,
                                 .limit_ms = limit_ms};
 }
 
 /* Runs one check, and returns true if it succeeds. `why` contains the name of the check on entry,
  * and the reason for a failure is appended to it. */
-static bool passes(struct drain *d, const char *const *argv, struct buf *why, bool *has_output)
+static bool run_one_check(struct drain *d, const char *const *argv, struct buf *why,
+                          bool *has_output)
 {
-    const struct runner_task task = task_of(argv, drain_timeout_ms(d));
-    const mono_ms slow_at = ctl_deadline(PROGRESS_NO_REPORT_MS);
+    const struct runner_task task = make_runner_task(argv, drain_request_timeout_ms(d));
+    const mono_ms slow_at = ctl_deadline_in(PROGRESS_NO_REPORT_MS);
     struct runner r;
 
     runner_start(&r, &task);
-    while (!runner_step(&r) && !interruption_signal()) {
+    while (!runner_step(&r) && !interruption_caught_signal()) {
         if (mono_now_ms() >= slow_at && !d->has_reported_slow_check) {
             ctl_note(d->ctl, "waiting: %s has not ended yet", buf_str(why));
             d->has_reported_slow_check = true;
         }
-        runner_wait(&r, NULL, 0, ctl_deadline(POLL_MS));
+        runner_wait(&r, NULL, 0, ctl_deadline_in(POLL_MS));
     }
     runner_finish(&r);
-    *has_output = r.lines[RUNNER_OUT].size != 0;
-    if (r.end.is_late && task.limit_ms == command_timeout(d->ctl, d->inv)) {
+    *has_output = r.last_lines[RUNNER_OUT].size != 0;
+    if (r.result.has_timed_out && task.limit_ms == command_timeout(d->ctl, d->inv)) {
         buf_printf(why, " fails: it takes longer than --timeout, %s",
                    human_duration_text(task.limit_ms).text);
-    } else if (r.end.is_late || (r.end.status && interruption_signal())) {
+    } else if (r.result.has_timed_out || (r.result.status && interruption_caught_signal())) {
         buf_put_str(why, " has not ended");
-    } else if (r.end.status) {
+    } else if (r.result.status) {
         buf_put_str(why, " fails: ");
         runner_describe(&r, why);
     }
-    return r.end.status == 0;
+    return r.result.status == 0;
 }
 
-bool host_passes_script(struct drain *d, const char *script, struct buf *why)
+bool host_run_check_script(struct drain *d, const char *script, struct buf *why)
 {
     why->size = 0;
     buf_put_str(why, "--check");
-    return passes(d, (const char *[]){"sh", "-c", script, NULL}, why, &(bool){false});
+    return run_one_check(d, (const char *[]){"sh", "-c", script, NULL}, why, &(bool){false});
 }
 
 /* ---- Standing checks ---- */
@@ -225,7 +226,7 @@ const char *host_checks_directory(void)
 }
 
 /* Returns the directory of this program's file, or "" if it is not known. */
-static const char *own_directory(void)
+static const char *executable_directory(void)
 {
     static char path[PATH_MAX];
     const ssize_t size = readlink("/proc/self/exe", path, sizeof path - 1);
@@ -235,54 +236,55 @@ static const char *own_directory(void)
     return path;
 }
 
-static const char *name_of(const char *path)
+static const char *base_name(const char *path)
 {
     return strrchr(path, '/') + 1;
 }
 
-static bool exists(const char *path)
+static bool path_exists(const char *path)
 {
     return faccessat(AT_FDCWD, path, F_OK, AT_SYMLINK_NOFOLLOW) == 0 || errno != ENOENT;
 }
 
 /* Lists the checks in a directory, which need not exist. Returns false and sets `why` if the
  * directory is unreadable or a check cannot run, because such a check must not count as passed. */
-static bool list_checks(const char *directory, struct hook_list *checks, struct buf *why)
+static bool list_check_scripts(const char *directory, struct hook_list *checks, struct buf *why)
 {
-    if (!exists(directory)) {
+    if (!path_exists(directory)) {
         return true;
     }
-    if (hook_list_make(directory, checks, &(struct ctl_error){0})) {
+    if (hook_list_scan_path(directory, checks, &(struct ctl_error){0})) {
         buf_printf(why, "%s is no directory that this user can read", directory);
         return false;
     }
-    if (checks->unusable) {
-        buf_printf(why, "the check %s %s", checks->unusable, hook_list_trouble(checks));
+    if (checks->unusable_hook_path) {
+        buf_printf(why, "the check %s %s", checks->unusable_hook_path,
+                   hook_list_describe_unusable(checks));
     }
-    return !checks->unusable;
+    return !checks->unusable_hook_path;
 }
 
-static int by_name(const void *a, const void *b)
+static int compare_base_names(const void *a, const void *b)
 {
-    return strcmp(name_of(*(char *const *)a), name_of(*(char *const *)b));
+    return strcmp(base_name(*(char *const *)a), base_name(*(char *const *)b));
 }
 
 /* Adds the checks of the package. Any file of the same name in the operator's directory replaces
  * one of them, also a link to /dev/null. */
 static bool add_shipped_checks(struct hook_list *checks, struct buf *why)
 {
-    const char *programs = own_directory(), *slash = strrchr(programs, '/');
+    const char *programs = executable_directory(), *slash = strrchr(programs, '/');
     struct hook_list shipped = {0};
     struct buf path = BUF_INIT;
 
     buf_printf(&path, "%.*s/share/raftd/maintain.d", slash ? (int)(slash - programs) : 0, programs);
-    const bool is_listed = list_checks(buf_str(&path), &shipped, why);
+    const bool is_listed = list_check_scripts(buf_str(&path), &shipped, why);
     for (uint32_t i = 0; i < shipped.count; i++) {
         path.size = 0;
-        buf_printf(&path, "%s/%s", host_checks_directory(), name_of(shipped.paths[i]));
-        if (!exists(buf_str(&path))) {
+        buf_printf(&path, "%s/%s", host_checks_directory(), base_name(shipped.paths[i]));
+        if (!path_exists(buf_str(&path))) {
             hook_list_add(checks, shipped.paths[i]);
-            qsort((void *)checks->paths, checks->count, sizeof *checks->paths, by_name);
+            qsort((void *)checks->paths, checks->count, sizeof *checks->paths, compare_base_names);
         }
     }
     hook_list_done(&shipped);
@@ -292,23 +294,24 @@ static bool add_shipped_checks(struct hook_list *checks, struct buf *why)
 
 /* Runs the standing checks until one fails. A wrapper script lets each check find raftctl and the
  * raftd of this command. A shipped check that does not apply to this host prints nothing. */
-bool host_passes_checks(struct drain *d, const char *argument, struct buf *why)
+bool host_run_standing_checks(struct drain *d, const char *argument, struct buf *why)
 {
     static const char script[] =
         "export RAFTCTL_SOCKET=\"$1\" PATH=\"$PATH:$2\"; exec \"$0\" \"$3\"";
     struct hook_list checks = {0};
-    bool has_passed = list_checks(host_checks_directory(), &checks, why), has_output = false;
+    bool has_passed = list_check_scripts(host_checks_directory(), &checks, why), has_output = false;
 
-    d->is_checked = checks.count != 0;
+    d->has_host_check = checks.count != 0;
     has_passed = has_passed && add_shipped_checks(&checks, why);
     for (uint32_t i = 0; has_passed && i < checks.count; i++) {
         const char *const argv[] = {
-            "sh", "-c", script, checks.paths[i], d->ctl->socket, own_directory(), argument, NULL};
+            "sh",     "-c", script, checks.paths[i], d->ctl->socket_path, executable_directory(),
+            argument, NULL};
 
         why->size = 0;
         buf_printf(why, "the check %s", checks.paths[i]);
-        has_passed = passes(d, argv, why, &has_output);
-        d->is_checked |= has_output;
+        has_passed = run_one_check(d, argv, why, &has_output);
+        d->has_host_check |= has_output;
     }
     hook_list_done(&checks);
     return has_passed;
@@ -325,14 +328,14 @@ bool host_passes_checks(struct drain *d, const char *argument, struct buf *why)
  * unit. */
 int host_capture_output(const char *const *argv, uint64_t limit_ms, struct buf *output)
 {
-    struct runner_task task = task_of(argv, limit_ms);
+    struct runner_task task = make_runner_task(argv, limit_ms);
     struct runner r;
 
-    task.ignored = ctl_signals(termination_signals);
+    task.ignored_signals = ctl_signal_set(termination_signals);
     task.output = RUNNER_ONE_PIPE;
-    task.text = output;
+    task.captured_output = output;
     runner_run(&r, &task);
-    return r.end.is_late ? -RD_ETIMEOUT : r.end.status ? -RD_EINVALID : 0;
+    return r.result.has_timed_out ? -RD_ETIMEOUT : r.result.status ? -RD_EINVALID : 0;
 }
 
 static int run_script(const char *script, struct buf *output)
@@ -347,8 +350,8 @@ static bool script_succeeds(const char *script, struct buf *output)
 
 /* Runs a script that tests for an obstacle to a reboot, and returns true if it exits with 0. A
  * timeout is an obstacle too, and is described in `why`. */
-static bool ask_before_reboot(const char *program, const char *script, struct buf *output,
-                              struct buf *why)
+static bool run_reboot_blocker_test(const char *program, const char *script, struct buf *output,
+                                    struct buf *why)
 {
     const int code = run_script(script, output);
 
@@ -362,13 +365,13 @@ static bool ask_before_reboot(const char *program, const char *script, struct bu
 /* Returns true and sets `why` if a package manager holds its lock. A package manager that has
  * started this process does not count, because it would wait for this process for ever. lslocks
  * runs twice, because it can miss a lock while other locks change. */
-static bool installs_packages(struct buf *why)
+static bool is_package_manager_busy(struct buf *why)
 {
     static const char script[] =
         "for _ in 1 2; do lslocks --raw --notruncate -o PID,COMMAND,PATH; done 2>/dev/null | "
         "grep -E '/(dpkg/lock|lock-frontend|[.]rpm[.]lock)$'";
     struct buf text = BUF_INIT;
-    const char *line = ask_before_reboot("lslocks", script, &text, why) ? buf_str(&text) : "";
+    const char *line = run_reboot_blocker_test("lslocks", script, &text, why) ? buf_str(&text) : "";
 
     while (*line && !why->size) {
         char *rest;
@@ -385,10 +388,11 @@ static bool installs_packages(struct buf *why)
     return why->size;
 }
 
-bool host_is_busy(struct buf *why)
+bool host_has_reboot_blocker(struct buf *why)
 {
-    if (!installs_packages(why) &&
-        ask_before_reboot("busctl", ASK_LOGIND "BlockInhibited | grep -q shutdown", NULL, why)) {
+    if (!is_package_manager_busy(why) &&
+        run_reboot_blocker_test("busctl", ASK_LOGIND "BlockInhibited | grep -q shutdown", NULL,
+                                why)) {
         buf_put_str(why, "a program blocks the shutdown: systemd-inhibit --list names it");
     }
     return why->size;
@@ -397,7 +401,7 @@ bool host_is_busy(struct buf *why)
 /* Appends a message to `why` if raftd.service runs, but would not be started after a reboot. The
  * socket unit counts only if it is enabled, because a socket that was merely started is gone after
  * the boot. */
-void host_put_if_raftd_stays_down(struct buf *why)
+void host_check_raftd_enabled(struct buf *why)
 {
     static const char script[] =
         "unit=$(systemctl show -p ActiveState,UnitFileState,WantedBy,RequiredBy,UpheldBy "
@@ -406,13 +410,13 @@ void host_put_if_raftd_stays_down(struct buf *why)
         "! { has '(Wanted|Required|Upheld)By=.+' || "
         "systemctl show -p UnitFileState raftd-api.socket | grep -qx UnitFileState=enabled; }; }";
 
-    if (ask_before_reboot("systemctl", script, NULL, why)) {
+    if (run_reboot_blocker_test("systemctl", script, NULL, why)) {
         buf_put_str(why, "raftd.service is not enabled, so this member would stay down after the "
                          "boot. Run: systemctl enable raftd");
     }
 }
 
-uint64_t host_soft_reboots(uint64_t unknown)
+uint64_t host_soft_reboot_count(uint64_t unknown)
 {
     struct buf text = BUF_INIT;
     const uint64_t count = script_succeeds("systemctl show --value -p SoftRebootsCount", &text)
@@ -425,7 +429,7 @@ uint64_t host_soft_reboots(uint64_t unknown)
 
 /* Returns true if a shutdown is scheduled or under way. This also asks logind, because only logind
  * knows of a shutdown that an inhibitor delays. */
-bool host_shuts_down(void)
+bool host_is_shutting_down(void)
 {
     return script_succeeds("test -e /run/systemd/shutdown/scheduled || " ASK_LOGIND
                            "PreparingForShutdown | grep -qx 'b true' || "

@@ -12,16 +12,16 @@
 #include "raftctl/maintain/drain.h"
 
 struct replacement_intent {
-    char text[96];  /* the value that names this replacement; "" if no key is used */
-    uint64_t lease; /* 0: the key does not have that value */
+    char key_value[96]; /* the value that names this replacement; "" if no key is used */
+    uint64_t lease;     /* 0: the key does not have that value */
 };
 
 /* Checks whether an earlier run has stored that `newcomer` is to replace the member of the drain.
  * If so, it sets `i->lease`. */
-int intent_read(struct replacement_intent *i, struct drain *d, const struct cluster_view *v,
-                uint32_t newcomer, struct ctl_error *e);
-/* Writes the replacement key, unless intent_read() has found it. */
-int intent_store(struct replacement_intent *i, struct drain *d, struct ctl_error *e);
-void intent_drop(struct replacement_intent *i, struct drain *d);
+int intent_read_key(struct replacement_intent *i, struct drain *d, const struct cluster_view *v,
+                    uint32_t newcomer, struct ctl_error *e);
+/* Writes the replacement key, unless intent_read_key() has found it. */
+int intent_write_key(struct replacement_intent *i, struct drain *d, struct ctl_error *e);
+void intent_delete_key(struct replacement_intent *i, struct drain *d);
 
 #endif

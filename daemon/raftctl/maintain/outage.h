@@ -7,12 +7,12 @@
 
 /* Returns true if no leader has reported its applications to the node, as just after an
  * election. */
-bool outage_is_unknown(const struct cluster_view *v);
+bool outage_lacks_leader_report(const struct cluster_view *v);
 /* These two return true if an application, or the service of a lock, would have nowhere to run
  * without the member of `l->drain`. They use the last poll. */
-bool outage_of_applications(const struct observation *l);
-bool outage_of_locks(const struct observation *l);
+bool outage_hits_application(const struct observation *l);
+bool outage_hits_lock_service(const struct observation *l);
 /* Appends a message that names the services which would have nowhere to run without the member. */
-void outage_put(const struct observation *l, struct buf *out);
+void outage_describe(const struct observation *l, struct buf *out);
 
 #endif

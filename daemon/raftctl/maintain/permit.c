@@ -10,21 +10,21 @@
 #include "raftctl/cluster/member_resolve.h"
 #include "raftctl/maintain/record.h"
 
-static json_t *ask_about_key(struct ctl *ctl, const char *command, struct admin_request req,
-                             struct ctl_error *e)
+static json_t *send_permit_key_request(struct ctl *ctl, const char *command,
+                                       struct admin_request req, struct ctl_error *e)
 {
     req.key = blob_copy(PERMIT_KEY, sizeof PERMIT_KEY - 1);
-    json_t *answer = command_query(ctl, command, req, e);
+    json_t *answer = command_request_by_name(ctl, command, req, e);
 
     admin_request_done(&req);
     return answer;
 }
 
-static int read_key(struct ctl *ctl, struct admin_request how, struct permit_view *v,
-                    struct ctl_error *e)
+static int read_permit_key(struct ctl *ctl, struct admin_request how, struct permit_view *v,
+                           struct ctl_error *e)
 {
-    json_t *key = ask_about_key(ctl, "get", how, e);
-    const char *value = answer_or_dash(key, "value");
+    json_t *key = send_permit_key_request(ctl, "get", how, e);
+    const char *value = answer_text_or_dash(key, "value");
     int code = key || e->code == -RD_ENOT_FOUND ? 0 : e->code;
 
     v->revision = answer_number(key, "mod_revision", 0);
@@ -45,37 +45,39 @@ int permit_read(struct ctl *ctl, struct admin_request how, struct permit_view *v
     struct ctl_error later;
 
     permit_view_done(v);
-    const int code = read_key(ctl, how, v, e);
-    cluster_view_set(&v->cluster,
-                     command_query(ctl, "status", (struct admin_request){0}, code ? &later : e));
-    if (code || !v->cluster.status) {
+    const int code = read_permit_key(ctl, how, v, e);
+    cluster_view_set_status(
+        &v->cluster,
+        command_request_by_name(ctl, "status", (struct admin_request){0}, code ? &later : e));
+    if (code || !v->cluster.status_json) {
         return e->code;
     }
-    const struct member_view *m = cluster_view_find(&v->cluster, v->permit.member);
-    if (m && !m->is_invited && permit_is_for_member(&v->permit, m->id, m->store)) {
-        v->ownership = m->id == v->cluster.self ? MAINTENANCE_OWN : MAINTENANCE_TAKEN;
+    const struct member_view *m = cluster_view_find_member(&v->cluster, v->permit.member);
+    if (m && !m->is_invited && permit_is_for_member(&v->permit, m->id, m->store_id)) {
+        v->ownership = m->id == v->cluster.self_id ? MAINTENANCE_OWN : MAINTENANCE_TAKEN;
     }
     return 0;
 }
 
 void permit_view_done(struct permit_view *v)
 {
-    cluster_view_set(&v->cluster, NULL);
+    cluster_view_set_status(&v->cluster, NULL);
     *v = (struct permit_view){0};
 }
 
 int permit_write(struct ctl *ctl, const struct permit_view *v, uint64_t *index, struct ctl_error *e)
 {
-    struct permit p = {.member = v->cluster.self,
-                       .since_ms =
-                           v->ownership == MAINTENANCE_OWN ? v->permit.since_ms : mono_wall_ms()};
-    struct admin_request req = {.if_revision_set = true, .if_revision = v->revision};
+    struct permit p = {.member = v->cluster.self_id,
+                       .granted_at_ms = v->ownership == MAINTENANCE_OWN ? v->permit.granted_at_ms
+                                                                        : mono_wall_ms()};
+    struct admin_request req = {.has_if_revision = true, .if_revision = v->revision};
     struct buf value = BUF_INIT;
 
-    (void)snprintf(p.store, sizeof p.store, "%s", v->cluster.store ? v->cluster.store : "-");
+    (void)snprintf(p.store_id, sizeof p.store_id, "%s",
+                   v->cluster.store_id ? v->cluster.store_id : "-");
     permit_encode(&p, &value);
     req.value = blob_copy(value.data, value.size);
-    json_t *answer = ask_about_key(ctl, "put", req, e);
+    json_t *answer = send_permit_key_request(ctl, "put", req, e);
     const int code = answer ? 0 : e->code;
     *index = answer_number(answer, "index", *index);
     json_decref(answer);
@@ -85,8 +87,8 @@ int permit_write(struct ctl *ctl, const struct permit_view *v, uint64_t *index, 
 
 int permit_delete(struct ctl *ctl, const struct permit_view *v, struct ctl_error *e)
 {
-    const struct admin_request req = {.if_revision_set = true, .if_revision = v->revision};
-    json_t *answer = ask_about_key(ctl, "del", req, e);
+    const struct admin_request req = {.has_if_revision = true, .if_revision = v->revision};
+    json_t *answer = send_permit_key_request(ctl, "del", req, e);
     const int code = answer ? 0 : e->code;
 
     json_decref(answer);
@@ -95,7 +97,7 @@ int permit_delete(struct ctl *ctl, const struct permit_view *v, struct ctl_error
 
 void permit_put_holder(const struct permit_view *v, struct buf *out)
 {
-    cluster_view_put_member(&v->cluster, v->permit.member, out);
+    cluster_view_put_member_name(&v->cluster, v->permit.member, out);
     buf_printf(out, " is in maintenance, for %s",
                human_duration_text(permit_age_ms(&v->permit, mono_wall_ms())).text);
 }
@@ -104,16 +106,16 @@ void permit_put_holder(const struct permit_view *v, struct buf *out)
 
 /* Resolves the argument of --release to a member id. A number is an id if a member has that id, and
  * otherwise a name. */
-static int find_member(struct ctl *ctl, const struct invocation *inv, const struct cluster_view *v,
-                       uint32_t *id, struct ctl_error *e)
+static int resolve_release_member(struct ctl *ctl, const struct invocation *inv,
+                                  const struct cluster_view *v, uint32_t *id, struct ctl_error *e)
 {
     const char *word = inv->text[OPT_RELEASE];
     struct admin_request req = {.timeout_ms = command_timeout(ctl, inv)};
     uint64_t number = 0;
 
     (void)units_parse_number(word, 1, UINT32_MAX, &number);
-    (void)snprintf(req.text, sizeof req.text, "%s", word);
-    *id = cluster_view_find(v, number) ? (uint32_t)number : 0;
+    (void)snprintf(req.text_argument, sizeof req.text_argument, "%s", word);
+    *id = cluster_view_find_member(v, number) ? (uint32_t)number : 0;
     const int code = member_resolve_id(ctl, inv->command, &req, id, e);
     if (code == -RD_ENOT_FOUND || (code == 0 && !*id)) {
         return ctl_fail(e, -RD_ENOT_FOUND,
@@ -124,8 +126,8 @@ static int find_member(struct ctl *ctl, const struct invocation *inv, const stru
     return code;
 }
 
-static int check_release(const struct permit_view *v, uint32_t member, const char *word,
-                         struct ctl_error *e)
+static int check_member_has_permit(const struct permit_view *v, uint32_t member, const char *word,
+                                   struct ctl_error *e)
 {
     struct buf holder = BUF_INIT;
 
@@ -138,26 +140,27 @@ static int check_release(const struct permit_view *v, uint32_t member, const cha
     return e->code;
 }
 
-int permit_release(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+int permit_run_release_command(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
     const char *word = inv->text[OPT_RELEASE];
     struct permit_view v = {0};
     uint32_t member = 0;
     int code = permit_read(ctl, (struct admin_request){0}, &v, e);
 
-    code = code ? code : find_member(ctl, inv, &v.cluster, &member, e);
-    code = code ? code : check_release(&v, member, word, e);
+    code = code ? code : resolve_release_member(ctl, inv, &v.cluster, &member, e);
+    code = code ? code : check_member_has_permit(&v, member, word, e);
     code = code || !v.revision ? code : permit_delete(ctl, &v, e);
-    const struct member_view *holder =
-        v.ownership == MAINTENANCE_FREE ? NULL : cluster_view_find(&v.cluster, v.permit.member);
-    if (code == 0 && holder && holder->answers) {
+    const struct member_view *holder = v.ownership == MAINTENANCE_FREE
+                                           ? NULL
+                                           : cluster_view_find_member(&v.cluster, v.permit.member);
+    if (code == 0 && holder && holder->is_answering) {
         ctl_warn("maintain",
                  "%s still answers, so its work may still run. If it stops while another "
                  "member is in maintenance, both are down. raftctl undrain there ends a "
                  "maintenance that is done",
                  word);
     }
-    if (code == 0 && ctl->json) {
+    if (code == 0 && ctl->prints_json) {
         code = ctl_print_json(json_pack("{s:b}", "released", holder != NULL), e);
     } else if (code == 0 && holder) {
         code = ctl_printf(e,
@@ -175,12 +178,12 @@ int permit_release(struct ctl *ctl, const struct invocation *inv, struct ctl_err
 
 /* Gives back the permit if this member has it. A local read comes first, so that a plain undrain
  * does not wait for a quorum. */
-void permit_end_own(struct ctl *ctl, json_t *answer)
+void permit_return_on_undrain(struct ctl *ctl, json_t *answer)
 {
     struct permit_view v = {0};
     struct ctl_error e;
 
-    (void)permit_read(ctl, (struct admin_request){.stale = true}, &v, &e);
+    (void)permit_read(ctl, (struct admin_request){.allow_stale_read = true}, &v, &e);
     if (v.ownership == MAINTENANCE_OWN || record_exists()) {
         int code = permit_read(ctl, (struct admin_request){0}, &v, &e);
 

@@ -13,8 +13,8 @@
 struct permit_view {             /* zeros: nothing has been read */
     struct cluster_view cluster; /* read after the permit, also after an error */
     struct permit permit;
-    uint64_t revision;                 /* of the key; 0: it is absent */
-    enum maintenance_permit ownership; /* a permit that names no current member is free */
+    uint64_t revision;               /* of the key; 0: it is absent */
+    enum permit_ownership ownership; /* a permit that names no current member is free */
 };
 
 /* Reads the permit and then the cluster's status into `v`. `how` may set `stale` and
@@ -33,9 +33,9 @@ int permit_delete(struct ctl *ctl, const struct permit_view *v, struct ctl_error
 void permit_put_holder(const struct permit_view *v, struct buf *out);
 
 /* Runs `maintain --release`, which takes the permit from a member. Returns the exit status. */
-run_fn permit_release;
+run_fn permit_run_release_command;
 /* Gives back this member's permit, deletes its maintenance record, and adds `permit` to the answer
  * of `undrain`. Errors are only warnings, because `undrain` does not fail over the permit. */
-void permit_end_own(struct ctl *ctl, json_t *answer);
+void permit_return_on_undrain(struct ctl *ctl, json_t *answer);
 
 #endif

@@ -15,7 +15,7 @@
 
 #define BOOT_ID "/proc/sys/kernel/random/boot_id"
 
-static const char *directory(void)
+static const char *record_directory(void)
 {
     const char *given =
         getenv("RAFTCTL_MAINTAIN_DIR"); /* NOLINT(concurrency-mt-unsafe): one thread */
@@ -23,20 +23,20 @@ static const char *directory(void)
     return given && given[0] ? given : "/var/lib/raftd-maintain";
 }
 
-static const char *path_of(const char *name)
+static const char *path_in_record_dir(const char *name)
 {
     static char text[PATH_MAX];
 
-    (void)snprintf(text, sizeof text, "%s/%s", directory(), name);
+    (void)snprintf(text, sizeof text, "%s/%s", record_directory(), name);
     return text;
 }
 
-static const char *path(void)
+static const char *record_file_path(void)
 {
-    return path_of("record");
+    return path_in_record_dir("record");
 }
 
-static int refuse_user(struct ctl_error *e)
+static int refuse_non_root_user(struct ctl_error *e)
 {
     return ctl_fail(e, -RD_EPERMISSION, "only root can run this command: repeat it with sudo");
 }
@@ -50,7 +50,7 @@ static int check_owner(int fd, const char *name, struct ctl_error *e)
         return 0;
     }
     if (!is_own && geteuid()) {
-        return refuse_user(e);
+        return refuse_non_root_user(e);
     }
     return ctl_fail(e, -RD_EPERMISSION, "%s belongs to another user, or others can write it. %s",
                     name, geteuid() ? "Run this command as root" : "Delete it");
@@ -60,16 +60,17 @@ static int check_owner(int fd, const char *name, struct ctl_error *e)
  * file that other users cannot open, so that they cannot prevent a maintenance. */
 int record_lock(struct ctl_error *e)
 {
-    const bool is_new = mkdir(directory(), 0755) == 0;
-    const int dir =
-        is_new || errno == EEXIST ? open(directory(), O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+    const bool is_new = mkdir(record_directory(), 0755) == 0;
+    const int dir = is_new || errno == EEXIST
+                        ? open(record_directory(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+                        : -1;
 
     if (dir < 0) {
-        return errno == EACCES && geteuid()
-                   ? refuse_user(e)
-                   : ctl_fail(e, -errno, "cannot make %s: %s", directory(), err_text(-errno));
+        return errno == EACCES && geteuid() ? refuse_non_root_user(e)
+                                            : ctl_fail(e, -errno, "cannot make %s: %s",
+                                                       record_directory(), err_text(-errno));
     }
-    int code = check_owner(dir, directory(), e);
+    int code = check_owner(dir, record_directory(), e);
     const int fd = code ? -1 : openat(dir, "lock", O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (code == 0 && (fd < 0 || flock(fd, LOCK_EX | LOCK_NB))) {
         code =
@@ -77,7 +78,7 @@ int record_lock(struct ctl_error *e)
                 ? ctl_fail(e, -RD_ECONFLICT,
                            "another raftctl maintain runs on this host. If systemd has started it, "
                            "systemctl status raftd-maintain raftd-reboot says what it waits for")
-                : ctl_fail(e, -errno, "cannot lock %s: %s", directory(), err_text(-errno));
+                : ctl_fail(e, -errno, "cannot lock %s: %s", record_directory(), err_text(-errno));
         fd_close(fd);
     }
     if (is_new) {
@@ -89,7 +90,7 @@ int record_lock(struct ctl_error *e)
 
 bool record_exists(void)
 {
-    return access(path(), F_OK) == 0;
+    return access(record_file_path(), F_OK) == 0;
 }
 
 int record_read(json_t **out, struct ctl_error *e)
@@ -98,13 +99,13 @@ int record_read(json_t **out, struct ctl_error *e)
     if (!record_exists()) {
         return 0;
     }
-    const int fd = place_open_for_reading(path(), e);
-    int code = fd < 0 ? fd : check_owner(fd, path(), e);
+    const int fd = place_open_for_reading(record_file_path(), e);
+    int code = fd < 0 ? fd : check_owner(fd, record_file_path(), e);
 
     *out = code ? NULL : json_loadfd(fd, 0, NULL);
     if (code == 0 && !answer_text(*out, "boot_id")) {
         code = ctl_fail(e, -RD_ECORRUPT, "%s is corrupt. raftctl undrain ends that maintenance",
-                        path());
+                        record_file_path());
     }
     fd_close(fd);
     return code;
@@ -124,52 +125,53 @@ static const char *boot_id(void)
 int record_write(json_t *record, struct ctl_error *e)
 {
     struct buf text = BUF_INIT;
-    const struct place_content content = {.bytes = &text,
-                                          .permissions = {geteuid(), getegid(), 0600}};
+    const struct file_write_request content = {.bytes = &text,
+                                               .permissions = {geteuid(), getegid(), 0600}};
 
     if (json_object_set_new(record, "boot_id", json_string(boot_id()))) {
         return ctl_fail(e, -ENOENT, "cannot read " BOOT_ID ": mount /proc");
     }
     ctl_put_json(record, &text);
-    const int code = place_write(path(), &content, e);
+    const int code = place_write_atomic(record_file_path(), &content, e);
     buf_done(&text);
     return code;
 }
 
 int record_remove(struct ctl_error *e)
 {
-    return record_exists() ? place_remove(path(), e) : 0;
+    return record_exists() ? place_remove_file(record_file_path(), e) : 0;
 }
 
 bool record_is_of_this_boot(const json_t *record)
 {
     const char *id = boot_id();
 
-    return !id || answer_is(record, "boot_id", id);
+    return !id || answer_text_equals(record, "boot_id", id);
 }
 
-void record_set_rescue(bool is_so)
+void record_set_took_back(bool is_so)
 {
-    const struct place_content content = {.bytes = &(struct buf){0},
-                                          .permissions = {geteuid(), getegid(), 0600}};
+    const struct file_write_request content = {.bytes = &(struct buf){0},
+                                               .permissions = {geteuid(), getegid(), 0600}};
     struct ctl_error e;
 
-    if (is_so != record_has_rescue() && (is_so ? place_write(path_of("rescued"), &content, &e)
-                                               : place_remove(path_of("rescued"), &e))) {
+    if (is_so != record_took_service_back() &&
+        (is_so ? place_write_atomic(path_in_record_dir("rescued"), &content, &e)
+               : place_remove_file(path_in_record_dir("rescued"), &e))) {
         ctl_warn("maintain", "%s", e.message);
     }
 }
 
-bool record_has_rescue(void)
+bool record_took_service_back(void)
 {
-    return access(path_of("rescued"), F_OK) == 0;
+    return access(path_in_record_dir("rescued"), F_OK) == 0;
 }
 
 /* ---- The process that does the work ---- */
 
 /* Returns the start time of a process in ticks since the boot, or 0 if it has ended. This
  * distinguishes the process from a later one with the same id. */
-static uint64_t start_of(pid_t pid)
+static uint64_t process_start_time(pid_t pid)
 {
     enum { STATE_FIELD = 3, START_FIELD = 22 };
     char text[1024] = "", name[sizeof "/proc/-2147483648/stat"];
@@ -186,33 +188,34 @@ static uint64_t start_of(pid_t pid)
     return at ? strtoull(at, NULL, 10) : 0;
 }
 
-int record_store_process(pid_t pid, const char *program, struct ctl_error *e)
+int record_store_work_pid(pid_t pid, const char *program, struct ctl_error *e)
 {
     struct buf text = BUF_INIT;
-    const struct place_content content = {.bytes = &text,
-                                          .permissions = {geteuid(), getegid(), 0644}};
+    const struct file_write_request content = {.bytes = &text,
+                                               .permissions = {geteuid(), getegid(), 0644}};
 
-    ctl_put_new_json(json_pack("{s:s?,s:i,s:I,s:o?}", "boot_id", boot_id(), "pid", pid, "start",
-                               (json_int_t)start_of(pid), "program", json_string(program)),
-                     &text);
-    const int code = place_write(path_of("process"), &content, e);
+    ctl_put_json_and_free(json_pack("{s:s?,s:i,s:I,s:o?}", "boot_id", boot_id(), "pid", pid,
+                                    "start", (json_int_t)process_start_time(pid), "program",
+                                    json_string(program)),
+                          &text);
+    const int code = place_write_atomic(path_in_record_dir("process"), &content, e);
     buf_done(&text);
     return code;
 }
 
-int record_check_idle(struct ctl_error *e)
+int record_check_no_work_runs(struct ctl_error *e)
 {
-    json_t *process = json_load_file(path_of("process"), 0, NULL);
+    json_t *process = json_load_file(path_in_record_dir("process"), 0, NULL);
     const pid_t pid = (pid_t)answer_number(process, "pid", 0);
     const uint64_t start = answer_number(process, "start", 0);
     int code = 0;
 
-    if (start && record_is_of_this_boot(process) && start_of(pid) == start) {
+    if (start && record_is_of_this_boot(process) && process_start_time(pid) == start) {
         code =
             ctl_fail(e, -RD_ECONFLICT,
                      "the command of a maintenance still runs here: %s, process %d. Wait for its "
                      "end, or stop it with kill %d. Then repeat this command",
-                     answer_or_dash(process, "program"), pid, pid);
+                     answer_text_or_dash(process, "program"), pid, pid);
     }
     json_decref(process);
     return code;

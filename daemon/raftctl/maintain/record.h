@@ -28,13 +28,13 @@ bool record_is_of_this_boot(const json_t *record);
 
 /* Stores whether the last attempt had to take a service back, because it worked only on this host.
  * That is only a hint for the next attempt. */
-void record_set_rescue(bool is_so);
-bool record_has_rescue(void);
+void record_set_took_back(bool is_so);
+bool record_took_service_back(void);
 
 /* Records the process that does the maintenance work, in a file that each user of `undrain` can
  * read. */
-int record_store_process(pid_t pid, const char *program, struct ctl_error *e);
+int record_store_work_pid(pid_t pid, const char *program, struct ctl_error *e);
 /* Fails while the recorded process of a maintenance runs, also if its raftctl was killed. */
-int record_check_idle(struct ctl_error *e);
+int record_check_no_work_runs(struct ctl_error *e);
 
 #endif

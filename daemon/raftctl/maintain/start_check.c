@@ -15,17 +15,18 @@
 
 /* ---- Running a program as its unit would ---- */
 
-static const struct launch *imitated; /* for become_unit(), which gets no argument */
+static const struct launch_spec
+    *imitated; /* for adopt_unit_environment(), which gets no argument */
 
 /* Switches the new child process to the directory, the user and the environment of the unit. The
  * program and its variables may belong to the unit's user, so they must not get root's
  * privileges. */
-static void become_unit(void)
+static void adopt_unit_environment(void)
 {
     const char *name;
     json_t *value;
 
-    (void)!chdir(imitated->directory);
+    (void)!chdir(imitated->working_dir);
     if (geteuid() == 0 && imitated->user != 0 &&
         (setgroups(imitated->groups_count, imitated->groups) || setgid(imitated->group) ||
          setuid(imitated->user))) {
@@ -40,7 +41,7 @@ static void become_unit(void)
 
 /* Runs the launch's command line, with the options in `added` inserted after the argument at index
  * `place`. */
-static struct runner run_with_options(const struct drain *d, const struct launch *launch,
+static struct runner run_with_options(const struct drain *d, const struct launch_spec *launch,
                                       size_t place, const char *const added[2], struct buf *output)
 {
     const size_t count = json_array_size(launch->arguments);
@@ -57,10 +58,10 @@ static struct runner run_with_options(const struct drain *d, const struct launch
     runner_run(&r, &(struct runner_task){.argv = argv,
                                          .program = launch->program,
                                          .output = RUNNER_ONE_PIPE,
-                                         .text = output,
-                                         .group = RUNNER_NEW_SESSION,
-                                         .announce = become_unit,
-                                         .limit_ms = drain_timeout_ms(d)});
+                                         .captured_output = output,
+                                         .process_group_mode = RUNNER_NEW_SESSION,
+                                         .on_child_started = adopt_unit_environment,
+                                         .limit_ms = drain_request_timeout_ms(d)});
     imitated = NULL;
     mem_free((void *)argv);
     return r;
@@ -68,36 +69,36 @@ static struct runner run_with_options(const struct drain *d, const struct launch
 
 /* ---- The two programs. Each function appends the program's message if it refuses ---- */
 
-static enum start_result result_of_run(const struct runner *r, struct buf *message)
+static enum start_check_result classify_check_run(const struct runner *r, struct buf *message)
 {
-    if (r->end.status && !message->size) {
+    if (r->result.status && !message->size) {
         runner_describe(r, message);
     }
-    return r->end.status == 0                     ? START_ACCEPTED
-           : r->end.is_late || r->end.signal != 0 ? START_UNKNOWN
-                                                  : START_REFUSED;
+    return r->result.status == 0                              ? START_ACCEPTED
+           : r->result.has_timed_out || r->result.signal != 0 ? START_UNKNOWN
+                                                              : START_REFUSED;
 }
 
-static enum start_result ask_raftd(const struct drain *d, const struct launch *launch,
-                                   struct buf *message)
+static enum start_check_result
+run_raftd_config_check(const struct drain *d, const struct launch_spec *launch, struct buf *message)
 {
     struct buf output = BUF_INIT;
     const struct runner r =
         run_with_options(d, launch, 0, (const char *[]){"--check-config", NULL}, &output);
 
-    for (const char *line = buf_str(&output); r.end.status > 0 && *line;) {
+    for (const char *line = buf_str(&output); r.result.status > 0 && *line;) {
         const size_t size = strcspn(line, "\n");
 
         buf_printf(message, "%s%.*s", message->size ? "; " : "", (int)size, line);
         line += size + (line[size] != 0);
     }
     buf_done(&output);
-    return result_of_run(&r, message);
+    return classify_check_run(&r, message);
 }
 
 /* Returns the index of raftctl's subcommand among the arguments if it is `lock` or `exec`, and
  * otherwise 0. */
-static size_t place_of_command(const struct launch *launch, bool *is_exec)
+static size_t find_subcommand_index(const struct launch_spec *launch, bool *is_exec)
 {
     for (size_t i = 1; i < json_array_size(launch->arguments); i++) {
         const char *word = json_string_value(json_array_get(launch->arguments, i)),
@@ -115,7 +116,7 @@ static size_t place_of_command(const struct launch *launch, bool *is_exec)
 
 /* Returns true if the installed raftctl is 0.9.0, whose `exec` has no --dry-run. That version
  * refuses no program either. */
-static bool lacks_dry_exec(const struct drain *d, const struct launch *launch)
+static bool lacks_exec_dry_run(const struct drain *d, const struct launch_spec *launch)
 {
     struct buf output = BUF_INIT;
 
@@ -125,14 +126,14 @@ static bool lacks_dry_exec(const struct drain *d, const struct launch *launch)
     return is_old;
 }
 
-static enum start_result ask_raftctl(const struct drain *d, const struct launch *launch,
-                                     struct buf *message)
+static enum start_check_result
+run_raftctl_dry_run(const struct drain *d, const struct launch_spec *launch, struct buf *message)
 {
     bool is_exec = false;
-    const size_t place = place_of_command(launch, &is_exec);
+    const size_t place = find_subcommand_index(launch, &is_exec);
     struct buf output = BUF_INIT;
 
-    if (!place || (is_exec && lacks_dry_exec(d, launch))) {
+    if (!place || (is_exec && lacks_exec_dry_run(d, launch))) {
         return START_ACCEPTED;
     }
     const struct runner r =
@@ -146,23 +147,25 @@ static enum start_result ask_raftctl(const struct drain *d, const struct launch 
     }
     json_decref(answer);
     buf_done(&output);
-    return result_of_run(&r, message);
+    return classify_check_run(&r, message);
 }
 
 /* ---- All programs ---- */
 
-static enum start_result check_launch(const struct drain *d, const struct launch *launch,
-                                      bool is_raftd, struct buf *why)
+static enum start_check_result check_program_would_start(const struct drain *d,
+                                                         const struct launch_spec *launch,
+                                                         bool is_raftd, struct buf *why)
 {
-    const char *name = launch->unit ? launch->unit : "raftd";
+    const char *name = launch->systemd_unit ? launch->systemd_unit : "raftd";
     struct buf message = BUF_INIT;
-    const enum start_result result =
-        launch->mistake.size ? START_REFUSED
-                             : (is_raftd ? ask_raftd : ask_raftctl)(d, launch, &message);
+    const enum start_check_result result =
+        launch->unit_error.size
+            ? START_REFUSED
+            : (is_raftd ? run_raftd_config_check : run_raftctl_dry_run)(d, launch, &message);
 
-    if (launch->mistake.size) {
+    if (launch->unit_error.size) {
         terminal_printf(why, "systemd would not start %s again: %.*s", name,
-                        (int)launch->mistake.size, (const char *)launch->mistake.data);
+                        (int)launch->unit_error.size, (const char *)launch->unit_error.data);
     } else if (result == START_UNKNOWN) {
         terminal_printf(why, "%s has not said whether it would start %s: %s", launch->program, name,
                         buf_str(&message));
@@ -170,7 +173,7 @@ static enum start_result check_launch(const struct drain *d, const struct launch
         terminal_printf(why, "the installed %s would not start %s again: %s", launch->program, name,
                         buf_str(&message));
     }
-    if (result == START_REFUSED && launch->needs_reload) {
+    if (result == START_REFUSED && launch->needs_daemon_reload) {
         buf_put_str(why, ". The unit's files have changed, so first run systemctl daemon-reload");
     }
     buf_done(&message);
@@ -181,19 +184,20 @@ static enum start_result check_launch(const struct drain *d, const struct launch
  * environment. Only the running raftd can check these settings against its data, its ports and the
  * other members. It reads raftd.conf again for that, but it does not see a new value of a
  * variable. */
-static enum start_result compare_variables(const struct launch *launch, struct buf *why)
+static enum start_check_result check_env_unchanged(const struct launch_spec *launch,
+                                                   struct buf *why)
 {
     static const char *const variables[] = {
         "RAFTD_NODE_DATA_DIR", "RAFTD_NODE_LISTEN", "RAFTD_CLUSTER_NAME", "RAFTD_ADMIN_SOCKET",
         "RAFTD_HTTP_LISTEN",   "RAFTD_API_LISTEN",  "RAFTD_DNS_LISTEN",   "RAFTD_TLS_CERT",
         "RAFTD_TLS_KEY",       "RAFTD_TLS_CA",      "RAFTD_TLS_OPTIONAL"};
 
-    for (size_t i = 0; launch->unit && i < sizeof variables / sizeof variables[0]; i++) {
-        if (launch_changes_variable(launch, variables[i])) {
+    for (size_t i = 0; launch->systemd_unit && i < sizeof variables / sizeof variables[0]; i++) {
+        if (launch_changes_env_variable(launch, variables[i])) {
             terminal_printf(why,
                             "%s has changed in the environment of %s, where raftd cannot check it "
                             "before a restart. Undo that change, and make it in raftd.conf",
-                            variables[i], launch->unit);
+                            variables[i], launch->systemd_unit);
             return START_UNKNOWN;
         }
     }
@@ -202,7 +206,7 @@ static enum start_result compare_variables(const struct launch *launch, struct b
 
 /* Returns the credentials of the connected raftd, or all zeros if there is no connection. The
  * process id is 0 for a raftd in another namespace. */
-static struct ucred running_raftd(const struct ctl *ctl)
+static struct ucred running_raftd_credentials(const struct ctl *ctl)
 {
     struct ucred peer = {0};
     socklen_t size = sizeof peer;
@@ -215,15 +219,16 @@ static struct ucred running_raftd(const struct ctl *ctl)
 
 /* Asks each installed program whether it would start again. Without systemd, it is unknown how
  * raftctl would be started, so only a raftd whose file has been replaced is asked. */
-enum start_result start_check(struct drain *d, bool raftd_has_mistake, struct buf *why)
+enum start_check_result start_check_all_programs(struct drain *d, bool raftd_has_mistake,
+                                                 struct buf *why)
 {
-    const struct ucred raftd = running_raftd(d->ctl);
-    const bool is_outdated = launch_is_outdated(raftd.pid);
-    struct launches launches = {0};
-    enum start_result result = START_ACCEPTED;
+    const struct ucred raftd = running_raftd_credentials(d->ctl);
+    const bool is_outdated = launch_binary_was_replaced(raftd.pid);
+    struct launch_spec_list launches = {0};
+    enum start_check_result result = START_ACCEPTED;
 
     why->size = 0;
-    if (!launches_add_units(&launches, drain_timeout_ms(d))) {
+    if (!launches_add_units(&launches, drain_request_timeout_ms(d))) {
         buf_put_str(why, "systemctl has not said which units run raftd and raftctl");
         result = START_UNKNOWN;
     }
@@ -231,16 +236,16 @@ enum start_result start_check(struct drain *d, bool raftd_has_mistake, struct bu
         launches_add_process(&launches, raftd.pid, raftd.uid, raftd.gid);
     }
     for (uint32_t i = 0; i < launches.count && result == START_ACCEPTED; i++) {
-        const struct launch *launch = &launches.all[i];
-        const bool is_raftd = !launch_is_program(launch, "raftctl");
+        const struct launch_spec *launch = &launches.items[i];
+        const bool is_raftd = !launch_has_program_name(launch, "raftctl");
 
         if (!is_raftd || is_outdated || !raftd_has_mistake) {
-            result = check_launch(d, launch, is_raftd, why);
+            result = check_program_would_start(d, launch, is_raftd, why);
         }
     }
     for (uint32_t i = 0; i < launches.count && result == START_ACCEPTED; i++) {
-        if (launches.all[i].pid == raftd.pid) {
-            result = compare_variables(&launches.all[i], why);
+        if (launches.items[i].pid == raftd.pid) {
+            result = check_env_unchanged(&launches.items[i], why);
         }
     }
     launches_done(&launches);

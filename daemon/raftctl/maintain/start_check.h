@@ -6,11 +6,12 @@
 
 #include "raftctl/maintain/drain.h"
 
-enum start_result { START_ACCEPTED, START_UNKNOWN, START_REFUSED };
+enum start_check_result { START_ACCEPTED, START_UNKNOWN, START_REFUSED };
 
 /* Asks the installed programs whether they would start, and sets `why` unless the result is
  * START_ACCEPTED. If `raftd_has_mistake` is set, the running raftd already refuses its
  * configuration, so the same program is not asked again. */
-enum start_result start_check(struct drain *d, bool raftd_has_mistake, struct buf *why);
+enum start_check_result start_check_all_programs(struct drain *d, bool raftd_has_mistake,
+                                                 struct buf *why);
 
 #endif

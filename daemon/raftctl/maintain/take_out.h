@@ -7,52 +7,53 @@
 #include "raftctl/maintain/observation.h"
 #include "raftctl/maintain/rules/removal.h"
 
-struct take_out { /* set `read_status`, and zero the others */
-    struct observation *read_status;
-    struct drain *drain; /* these two point into `read_status` */
+struct removal_command { /* set `observation`, and zero the others */
+    struct observation *observation;
+    struct drain *drain; /* these two point into `observation` */
     struct cluster_view *cluster;
     struct admin_request req;
     struct removal machine;
     struct removal_facts facts;
-    struct replacement_intent intent;
-    uint64_t drain_lease;     /* the lease with which the member was drained; 0: none */
-    uint64_t drained_at;      /* the revision at which that drain has begun; 0: not known */
-    struct ctl_error error;   /* of the last action */
-    int list_error;           /* the error for which the locks could not be moved; 0: none */
-    json_t *answer;           /* the leader's answer */
-    json_t *warnings, *locks; /* these two are added to the answer */
+    struct replacement_intent replacement_key;
+    uint64_t drain_lease;            /* the lease with which the member was drained; 0: none */
+    uint64_t drain_revision;         /* the revision at which that drain has begun; 0: not known */
+    struct ctl_error error;          /* of the last action */
+    int lock_poll_error;             /* the error for which the locks could not be moved; 0: none */
+    json_t *answer;                  /* the leader's answer */
+    json_t *warnings, *lock_results; /* these two are added to the answer */
 };
 
 /* ---- take_out.c ---- */
 
 /* Parses the command line, finds the member, and reads the cluster's status. Returns 0, or a
  * negative code and the error. */
-int take_out_open(struct take_out *t, struct ctl_error *e);
-void take_out_close(struct take_out *t);
+int take_out_open(struct removal_command *t, struct ctl_error *e);
+void take_out_close(struct removal_command *t);
 /* Sets the id of a replacement node that was given without one, and checks whether an earlier run
  * began this replacement. Returns 0, or the code of `t->error`. */
-int take_out_identify(struct take_out *t, uint32_t newcomer);
+int take_out_set_newcomer(struct removal_command *t, uint32_t newcomer);
 /* Polls the member's locks and updates the facts. Returns 0, or the code of `t->error`. */
-int take_out_poll_locks(struct take_out *t);
+int take_out_poll_locks(struct removal_command *t);
 /* Sets the facts about services that would have nowhere to run, as of the last poll. */
-void take_out_find_outage(struct take_out *t);
+void take_out_find_outage(struct removal_command *t);
 
 /* ---- take_out_messages.c ---- */
 
 /* Prints the given notices. `notices` has a bit for each enum removal_notice. */
-void take_out_report(struct take_out *t, uint32_t notices);
-void take_out_report_locks(struct take_out *t); /* Prints each lock whose message has changed. */
+void take_out_print_notices(struct removal_command *t, uint32_t notices);
+void take_out_report_locks(
+    struct removal_command *t); /* Prints each lock whose message has changed. */
 /* Warns about the locks in whose queues a removed member still is. */
-void take_out_report_leftovers(struct take_out *t);
-void take_out_warn_of_ca_key(struct take_out *t);
-void take_out_warn_of_last_instances(struct take_out *t);
-void take_out_warn_of_applications(struct take_out *t);
-void take_out_warn_of_unsteady(struct take_out *t);
-void take_out_warn_of_sites(struct take_out *t);
-void take_out_warn_of_interruption(struct take_out *t);
+void take_out_warn_of_unmoved(struct removal_command *t);
+void take_out_warn_of_ca_key(struct removal_command *t);
+void take_out_warn_of_last_instances(struct removal_command *t);
+void take_out_warn_of_applications(struct removal_command *t);
+void take_out_warn_of_unsteady(struct removal_command *t);
+void take_out_warn_of_sites(struct removal_command *t);
+void take_out_warn_of_interruption(struct removal_command *t);
 /* Sets `t->error` to the message for a final action that is a refusal or a failure, and returns its
  * code. */
-int take_out_explain(struct take_out *t, enum removal_act end);
+int take_out_set_final_error(struct removal_command *t, enum removal_action end);
 
 /* ---- take_out_preview.c ---- */
 

@@ -6,9 +6,10 @@
 #include "raftctl/maintain/rules/quorum.h"
 #include "raftctl/maintain/take_out.h"
 
-static const struct member_view *member_at(const struct cluster_view *v, const char *address)
+static const struct member_view *find_member_by_address(const struct cluster_view *v,
+                                                        const char *address)
 {
-    for (const struct member_view *m = v->members; m < v->members + v->count; m++) {
+    for (const struct member_view *m = v->members; m < v->members + v->member_count; m++) {
         if (m->address && units_same_address(m->address, address)) {
             return m;
         }
@@ -18,83 +19,85 @@ static const struct member_view *member_at(const struct cluster_view *v, const c
 
 /* Returns the set of quorum obstacles that the removal would meet. A new node that would get a vote
  * counts as a healthy voter. */
-static uint32_t obstacles_of_quorum(const struct take_out *t)
+static uint32_t obstacles_of_quorum(const struct removal_command *t)
 {
     struct cluster_view v = *t->cluster;
-    const struct member_view *newcomer = cluster_view_find(&v, t->machine.newcomer);
+    const struct member_view *newcomer = cluster_view_find_member(&v, t->machine.newcomer);
 
-    if (t->req.replaces && !newcomer && removal_newcomer_votes(&t->machine, &v) &&
-        v.count < CLUSTER_VIEW_MEMBERS_MAX) {
-        v.members[v.count++] =
+    if (t->req.replaced_member_id && !newcomer && removal_newcomer_will_vote(&t->machine, &v) &&
+        v.member_count < CLUSTER_VIEW_MEMBERS_MAX) {
+        v.members[v.member_count++] =
             (struct member_view){.id = UINT32_MAX, .is_voter = true, .can_write = true};
     }
-    return quorum_obstacles(&v, t->machine.member);
+    return quorum_removal_obstacles(&v, t->machine.member);
 }
 
 /* Checks the replacement node against the membership alone, because a dry run does not contact
  * it. */
-static int check_newcomer(struct take_out *t)
+static int check_replacement_node(struct removal_command *t)
 {
     struct removal *m = &t->machine;
-    const struct member_view *owner = member_at(t->cluster, t->req.address);
+    const struct member_view *owner = find_member_by_address(t->cluster, t->req.address);
 
-    if (m->is_identified && owner && (m->newcomer || !owner->is_silent) &&
-        take_out_identify(t, owner->id)) {
+    if (m->newcomer_is_one_arg && owner && (m->newcomer || !owner->is_silent) &&
+        take_out_set_newcomer(t, owner->id)) {
         return t->error.code;
     }
-    const struct member_view *namesake = cluster_view_find(t->cluster, m->newcomer);
+    const struct member_view *namesake = cluster_view_find_member(t->cluster, m->newcomer);
     if (removal_newcomer_is_mistake(m, t->cluster)) {
-        return take_out_explain(t, REMOVAL_REFUSE_NEWCOMER);
+        return take_out_set_final_error(t, REMOVAL_REFUSE_NEWCOMER);
     }
     if (namesake && namesake != owner) {
         return ctl_fail(&t->error, -RD_EALREADY_MEMBER,
                         "%s is a member already, at another address: use another id",
-                        human_node_text(namesake->id, namesake->name).text);
+                        human_name_with_id(namesake->id, namesake->name).text);
     }
     if (owner && owner != namesake) {
         return ctl_fail(&t->error, -RD_EINVALID,
                         "%s has the address %s: check the address, or remove that member first",
-                        human_node_text(owner->id, owner->name).text, t->req.address);
+                        human_name_with_id(owner->id, owner->name).text, t->req.address);
     }
-    if (owner && owner->is_silent && !owner->is_voter && removal_newcomer_votes(m, t->cluster)) {
+    if (owner && owner->is_silent && !owner->is_voter &&
+        removal_newcomer_will_vote(m, t->cluster)) {
         return ctl_fail(&t->error, -RD_EUNREACHABLE,
                         "%s does not answer, so it cannot become a voter: see raftctl status",
-                        human_node_text(owner->id, owner->name).text);
+                        human_name_with_id(owner->id, owner->name).text);
     }
     return 0;
 }
 
 /* Turns the replacement node into a voter in the view, if it would be one by the time of the
  * removal. */
-static void assume_promotion(struct take_out *t)
+static void assume_newcomer_promoted(struct removal_command *t)
 {
     struct cluster_view *v = t->cluster;
 
-    for (struct member_view *m = v->members; m < v->members + v->count; m++) {
+    for (struct member_view *m = v->members; m < v->members + v->member_count; m++) {
         if (m->id == t->machine.newcomer && !m->is_voter &&
-            removal_newcomer_votes(&t->machine, v)) {
+            removal_newcomer_will_vote(&t->machine, v)) {
             m->is_voter = true;
-            v->voters++;
+            v->voter_count++;
         }
     }
 }
 
 /* Checks that the member exists and can be removed or replaced. Returns 0, or the code of
  * `t->error`. */
-static int check_members(struct take_out *t)
+static int check_member_is_removable(struct removal_command *t)
 {
     const uint32_t member = t->machine.member;
 
-    if (!cluster_view_find(t->cluster, member)) {
+    if (!cluster_view_find_member(t->cluster, member)) {
         return ctl_fail(&t->error, -RD_ENOT_FOUND,
                         "no member has the id %" PRIu32 ": see raftctl members", member);
     }
-    if (t->req.replaces) {
-        return check_newcomer(t);
+    if (t->req.replaced_member_id) {
+        return check_replacement_node(t);
     }
-    if (!quorum_in(t->cluster, (struct quorum_case){.removed = member}).able) {
+    if (!quorum_simulate(t->cluster, (struct quorum_scenario){.removed_id = member})
+             .writable_voters) {
         return ctl_fail(
-            &t->error, t->cluster->voters == 1 ? -RD_ELAST_VOTER : -RD_EWOULD_LOSE_QUORUM,
+            &t->error, t->cluster->voter_count == 1 ? -RD_ELAST_VOTER : -RD_EWOULD_LOSE_QUORUM,
             "no other voter could lead, so not even --force would help: add a voter first");
     }
     return 0;
@@ -103,19 +106,19 @@ static int check_members(struct take_out *t)
 /* Returns the bit of OBSTACLE_OUTAGE if the removal would stop a service, and otherwise 0. The
  * services of a new node are known only when it is a member, so until then this only adds a
  * warning. */
-static uint32_t obstacle_of_outage(struct take_out *t)
+static uint32_t obstacle_of_outage(struct removal_command *t)
 {
-    const struct member_view *newcomer = cluster_view_find(t->cluster, t->machine.newcomer);
+    const struct member_view *newcomer = cluster_view_find_member(t->cluster, t->machine.newcomer);
     struct buf text = BUF_INIT;
 
     take_out_find_outage(t);
     if (!removal_causes_outage(&t->machine, &t->facts)) {
         return 0;
     }
-    if (!t->req.replaces || newcomer) {
-        return obstacle_if(true, OBSTACLE_OUTAGE);
+    if (!t->req.replaced_member_id || newcomer) {
+        return obstacle_bit_if(true, OBSTACLE_OUTAGE);
     }
-    outage_put(t->read_status, &text);
+    outage_describe(t->observation, &text);
     buf_put_str(&text, ", unless the new node has a standby. Without one, the command adds that "
                        "node and then refuses the removal");
     (void)json_array_append_new(t->warnings, json_string(buf_str(&text)));
@@ -123,22 +126,24 @@ static uint32_t obstacle_of_outage(struct take_out *t)
     return 0;
 }
 
-static int preview(struct take_out *t, uint32_t *obstacles, struct ctl_error *e)
+static int preview_removal(struct removal_command *t, uint32_t *obstacles, struct ctl_error *e)
 {
-    if (check_members(t) || (t->machine.step == PLANNED_REMOVE && take_out_poll_locks(t))) {
+    if (check_member_is_removable(t) ||
+        (t->machine.operation == PLANNED_REMOVE && take_out_poll_locks(t))) {
         *e = t->error;
         return e->code;
     }
-    const struct member_view *member = cluster_view_find(t->cluster, t->machine.member);
+    const struct member_view *member = cluster_view_find_member(t->cluster, t->machine.member);
     const bool is_silent = member && member->is_silent;
 
-    assume_promotion(t);
+    assume_newcomer_promoted(t);
     take_out_warn_of_ca_key(t);
-    take_out_report(t, t->req.replaces ? 0 : removal_tolerance_notices(&t->machine, t->cluster));
+    take_out_print_notices(
+        t, t->req.replaced_member_id ? 0 : removal_tolerance_notices(&t->machine, t->cluster));
     take_out_warn_of_last_instances(t);
     take_out_warn_of_sites(t);
     *obstacles = obstacles_of_quorum(t) | obstacle_of_outage(t) |
-                 (t->drain->obstacles & ~obstacle_if(is_silent, OBSTACLE_STUCK));
+                 (t->drain->obstacles & ~obstacle_bit_if(is_silent, OBSTACLE_STUCK));
     return 0;
 }
 
@@ -147,12 +152,12 @@ static int preview(struct take_out *t, uint32_t *obstacles, struct ctl_error *e)
 int take_out_preview(struct observation *l, uint32_t *obstacles, json_t *warnings,
                      struct ctl_error *e)
 {
-    struct take_out t = {.read_status = l};
+    struct removal_command t = {.observation = l};
     int code = take_out_open(&t, e);
 
-    code = code ? code : drain_catch_up(t.drain, e);
-    code = code ? code : drain_status(t.drain, t.cluster, e);
-    code = code ? code : preview(&t, obstacles, e);
+    code = code ? code : drain_linearizable_read(t.drain, e);
+    code = code ? code : drain_fetch_status(t.drain, t.cluster, e);
+    code = code ? code : preview_removal(&t, obstacles, e);
     (void)json_array_extend(warnings, t.warnings);
     take_out_close(&t);
     return code;

@@ -29,50 +29,52 @@ const char maintain_details[] =
 
 static int check_options(const struct invocation *inv, struct ctl_error *e)
 {
-    uint32_t given = inv->rest[0] != NULL;
+    uint32_t given = inv->program_argv[0] != NULL;
 
     for (const enum option_id *o = inv->command->options; *o != OPT_END; o++) {
-        given += inv->set[*o];
+        given += inv->given[*o];
     }
-    if (inv->rest[0] && strcmp(inv->rest[-1], "--") != 0) {
+    if (inv->program_argv[0] && strcmp(inv->program_argv[-1], "--") != 0) {
         return ctl_fail(
             e, -RD_EUSAGE,
             "unexpected argument '%s': put the options first, then --, then the command",
-            inv->rest[0]);
+            inv->program_argv[0]);
     }
-    if ((inv->set[OPT_RELEASE] || inv->set[OPT_CLEAN_UP]) && given > 1) {
+    if ((inv->given[OPT_RELEASE] || inv->given[OPT_CLEAN_UP]) && given > 1) {
         return ctl_fail(e, -RD_EUSAGE, "--%s takes no command and no other option",
-                        inv->set[OPT_RELEASE] ? "release" : "clean-up");
+                        inv->given[OPT_RELEASE] ? "release" : "clean-up");
     }
-    if (inv->set[OPT_CHECK] && !inv->rest[0] && !inv->set[OPT_REBOOT]) {
+    if (inv->given[OPT_CHECK] && !inv->program_argv[0] && !inv->given[OPT_REBOOT]) {
         return ctl_fail(e, -RD_EUSAGE,
                         "--check needs a command or --reboot, because undrain runs no check");
     }
-    if (inv->set[OPT_CHECK] && !utf8_is_valid(inv->text[OPT_CHECK], strlen(inv->text[OPT_CHECK]))) {
+    if (inv->given[OPT_CHECK] &&
+        !utf8_is_valid(inv->text[OPT_CHECK], strlen(inv->text[OPT_CHECK]))) {
         return ctl_fail(e, -RD_EUSAGE, "--check is not UTF-8: put the script into a file");
     }
     return 0;
 }
 
-static int check_proof(struct ctl_error *e)
+static int check_min_uptime_variable(struct ctl_error *e)
 {
     const char *text = getenv(DRAIN_PROOF_VARIABLE); /* NOLINT(concurrency-mt-unsafe): one thread */
 
-    return drain_proof_ms() ? 0
-                            : ctl_fail(e, -RD_EUSAGE,
-                                       DRAIN_PROOF_VARIABLE
-                                       " is '%s': give a duration from 1ms to %ds, or unset it",
-                                       text, DEPARTURE_PROOF_MS / 1000);
+    return drain_min_uptime_ms()
+               ? 0
+               : ctl_fail(e, -RD_EUSAGE,
+                          DRAIN_PROOF_VARIABLE
+                          " is '%s': give a duration from 1ms to %ds, or unset it",
+                          text, DEPARTURE_PROOF_MS / 1000);
 }
 
 /* Fails if the program `name` cannot be run. Does nothing if `name` is NULL. */
-static int check_program(const char *name, struct ctl_error *e)
+static int check_program_is_runnable(const char *name, struct ctl_error *e)
 {
     const int error = name ? spawn_find_program(name) : 0;
 
     if (error) {
         (void)ctl_fail(e, -error, "cannot run %s: %s", name, err_text(-error));
-        e->status = spawn_status(error);
+        e->exit_status = spawn_errno_to_exit_status(error);
         e->hides_code = true;
     }
     return -error;
@@ -82,7 +84,7 @@ int usage_check(const struct invocation *inv, struct ctl_error *e)
 {
     int code = check_options(inv, e);
 
-    code = code ? code : check_proof(e);
-    code = code ? code : check_program(inv->rest[0], e);
-    return code ? code : check_program(inv->set[OPT_REBOOT] ? "systemctl" : NULL, e);
+    code = code ? code : check_min_uptime_variable(e);
+    code = code ? code : check_program_is_runnable(inv->program_argv[0], e);
+    return code ? code : check_program_is_runnable(inv->given[OPT_REBOOT] ? "systemctl" : NULL, e);
 }

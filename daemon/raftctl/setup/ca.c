@@ -25,10 +25,11 @@ static const time_t earliest_now = 1767225600; /* 2026-01-01. A clock before tha
 
 struct ca {
     EVP_PKEY *key;
-    STACK_OF(X509) * known; /* the certificates of `ca` and of the key's file */
-    X509 *chain[CHAIN_MAX]; /* the key's certificate, then its issuers; borrowed from `known` */
+    STACK_OF(X509) * known_certs; /* the certificates of `ca` and of the key's file */
+    X509 *
+        chain[CHAIN_MAX]; /* the key's certificate, then its issuers; borrowed from `known_certs` */
     uint32_t chain_count;
-    struct buf trusted;
+    struct buf trusted_pem;
 };
 
 static time_t now_s(void)
@@ -98,7 +99,8 @@ static bool init_certificate(X509 *cert, EVP_PKEY *key, uint32_t days)
            X509_time_adj_ex(X509_getm_notAfter(cert), (int)days, 0, &now);
 }
 
-static bool sign(X509 *cert, const struct extension *extensions, X509 *issuer, EVP_PKEY *key)
+static bool sign_certificate(X509 *cert, const struct extension *extensions, X509 *issuer,
+                             EVP_PKEY *key)
 {
     X509V3_CTX context = {0};
     bool is_done = X509_set_issuer_name(cert, X509_get_subject_name(issuer)) == 1;
@@ -131,7 +133,7 @@ static bool set_ca_subject(X509 *cert, const char *cluster)
 
 /* Makes a CA's certificate valid from `earliest_now`, so that a clock that is ahead does not
  * produce a CA that is not valid yet. */
-static bool backdate(X509 *cert)
+static bool backdate_certificate(X509 *cert)
 {
     return now_s() < earliest_now + DAY_S || ASN1_TIME_set(X509_getm_notBefore(cert), earliest_now);
 }
@@ -142,7 +144,7 @@ void ca_warn_of_clock(const char *command)
         ctl_warn(command,
                  "the clock of this host shows %s, which cannot be right. Set it, because it "
                  "decides which certificates this host accepts",
-                 pem_date(NULL).text);
+                 pem_format_date(NULL).text);
     }
 }
 
@@ -150,8 +152,9 @@ int ca_create(const char *cluster, struct buf *cert, struct buf *key, struct ctl
 {
     EVP_PKEY *pair = new_key();
     X509 *made = X509_new();
-    bool is_made = pair && made && init_certificate(made, pair, CA_DAYS) && backdate(made) &&
-                   set_ca_subject(made, cluster) && sign(made, ca_extensions, made, pair);
+    bool is_made = pair && made && init_certificate(made, pair, CA_DAYS) &&
+                   backdate_certificate(made) && set_ca_subject(made, cluster) &&
+                   sign_certificate(made, ca_extensions, made, pair);
 
     if (is_made) {
         pem_put_certificate(made, cert);
@@ -164,7 +167,7 @@ int ca_create(const char *cluster, struct buf *cert, struct buf *key, struct ctl
 
 /* ---- An existing CA ---- */
 
-static bool ends_before(const X509 *a, const X509 *b)
+static bool expires_before(const X509 *a, const X509 *b)
 {
     return ASN1_TIME_compare(X509_get0_notAfter(a), X509_get0_notAfter(b)) < 0;
 }
@@ -176,11 +179,11 @@ static X509 *find_ca_certificate(const struct ca *a, X509 *cert)
 {
     X509 *best = NULL;
 
-    for (int i = 0; i < sk_X509_num(a->known); i++) {
-        X509 *ca = sk_X509_value(a->known, i);
+    for (int i = 0; i < sk_X509_num(a->known_certs); i++) {
+        X509 *ca = sk_X509_value(a->known_certs, i);
         bool fits = cert ? X509_check_issued(ca, cert) == X509_V_OK
                          : X509_check_ca(ca) && X509_check_private_key(ca, a->key) == 1;
-        if (fits && (!best || ends_before(best, ca))) {
+        if (fits && (!best || expires_before(best, ca))) {
             best = ca;
         }
     }
@@ -193,7 +196,7 @@ static bool is_root(X509 *cert)
     return X509_self_signed(cert, 0) == 1;
 }
 
-static void find_chain(struct ca *a)
+static void build_issuer_chain(struct ca *a)
 {
     for (X509 *ca = find_ca_certificate(a, NULL); ca && a->chain_count < CHAIN_MAX;
          ca = is_root(ca) ? NULL : find_ca_certificate(a, ca)) {
@@ -205,23 +208,23 @@ static void find_chain(struct ca *a)
     "If that is right, the CA has expired or was made with a wrong clock: replace it with "        \
     "raftctl new-authority"
 
-static int check_times(const struct ca *a, const char *key_path, struct ctl_error *e)
+static int check_chain_validity(const struct ca *a, const char *key_path, struct ctl_error *e)
 {
     for (uint32_t i = 0; i < a->chain_count; i++) {
         const ASN1_TIME *from = X509_get0_notBefore(a->chain[i]);
         const ASN1_TIME *until = X509_get0_notAfter(a->chain[i]);
-        if (!tls_is_future(until)) {
+        if (!tls_time_is_in_future(until)) {
             return ctl_fail(e, -RD_EINVALID,
                             "the CA of %s was valid from %s to %s, and the clock of this "
                             "host shows %s. " IF_CLOCK_IS_RIGHT,
-                            key_path, pem_date(from).text, pem_date(until).text,
-                            pem_date(NULL).text);
+                            key_path, pem_format_date(from).text, pem_format_date(until).text,
+                            pem_format_date(NULL).text);
         }
-        if (tls_is_future(from)) {
+        if (tls_time_is_in_future(from)) {
             return ctl_fail(e, -RD_EINVALID,
                             "the CA of %s is not valid before %s, and the clock of this "
                             "host shows %s. " IF_CLOCK_IS_RIGHT,
-                            key_path, pem_date(from).text, pem_date(NULL).text);
+                            key_path, pem_format_date(from).text, pem_format_date(NULL).text);
         }
     }
     return 0;
@@ -232,19 +235,19 @@ static int load_key_and_chain(struct ca *a, const char *ca_path, const struct bu
 {
     bool has_password = false;
 
-    if (sk_X509_num(a->known) == 0) {
+    if (sk_X509_num(a->known_certs) == 0) {
         return ctl_fail(e, -RD_EINVALID,
                         "%s contains no certificate. Copy that file from another member", ca_path);
     }
-    for (int i = 0; i < sk_X509_num(a->known); i++) {
-        pem_put_certificate(sk_X509_value(a->known, i), &a->trusted);
+    for (int i = 0; i < sk_X509_num(a->known_certs); i++) {
+        pem_put_certificate(sk_X509_value(a->known_certs, i), &a->trusted_pem);
     }
-    a->key = pem_key(key, &has_password);
+    a->key = pem_parse_key(key, &has_password);
     if (has_password) {
         return ctl_fail(e, -RD_EINVALID,
                         "%s is protected by a password. Let openssl ask for it: "
                         "--ca-key <(openssl pkey -in %s)",
-                        key_path, shell_path(key_path).text);
+                        key_path, shell_quote_path(key_path).text);
     }
     if (!a->key) {
         return ctl_fail(e, -RD_EINVALID,
@@ -252,17 +255,17 @@ static int load_key_and_chain(struct ca *a, const char *ca_path, const struct bu
                         "with --ca-key",
                         key_path);
     }
-    STACK_OF(X509) *beside = pem_certificates(key);
-    rd_assert(X509_add_certs(a->known, beside, X509_ADD_FLAG_UP_REF) == 1);
+    STACK_OF(X509) *beside = pem_parse_certs(key);
+    rd_assert(X509_add_certs(a->known_certs, beside, X509_ADD_FLAG_UP_REF) == 1);
     pem_free_certificates(beside);
-    find_chain(a);
+    build_issuer_chain(a);
     if (a->chain_count == 0) {
         return ctl_fail(e, -RD_EINVALID,
                         "%s is not the key of a CA in %s. Give the key of this cluster's "
                         "CA with --ca-key",
                         key_path, ca_path);
     }
-    return check_times(a, key_path, e);
+    return check_chain_validity(a, key_path, e);
 }
 
 int ca_from_pem(const struct buf *ca, const char *ca_path, const struct buf *key,
@@ -270,7 +273,7 @@ int ca_from_pem(const struct buf *ca, const char *ca_path, const struct buf *key
 {
     struct ca *a = mem_zalloc(sizeof *a);
 
-    a->known = pem_certificates(ca);
+    a->known_certs = pem_parse_certs(ca);
     int code = load_key_and_chain(a, ca_path, key, key_path, e);
     if (code) {
         ca_free(a);
@@ -308,21 +311,21 @@ int ca_open(const struct ca_files *files, struct ca **out, struct ctl_error *e)
     return code;
 }
 
-bool ca_has_key(const char *ca, const char *cert, const char *key)
+bool ca_key_file_is_usable(const char *ca, const char *cert, const char *key)
 {
     struct ca *a = NULL;
     struct ctl_error ignored;
-    const bool has = pem_check_library(&ignored) == 0 &&
+    const bool has = pem_check_openssl(&ignored) == 0 &&
                      ca_open(&(struct ca_files){ca, key, cert}, &a, &ignored) == 0;
 
     ca_free(a);
     return has;
 }
 
-uint64_t ca_added_last(const struct buf *ca, const struct buf *key)
+uint64_t ca_last_id_if_key_matches(const struct buf *ca, const struct buf *key)
 {
-    STACK_OF(X509) *all = pem_certificates(ca);
-    EVP_PKEY *pair = pem_key(key, NULL);
+    STACK_OF(X509) *all = pem_parse_certs(ca);
+    EVP_PKEY *pair = pem_parse_key(key, NULL);
     X509 *last = sk_X509_value(all, sk_X509_num(all) - 1);
     const bool fits = pair && last && is_root(last) && X509_check_private_key(last, pair) == 1;
     const uint64_t id = fits ? tls_ca_id(last) : 0;
@@ -337,15 +340,15 @@ void ca_free(struct ca *a)
 {
     if (a) {
         EVP_PKEY_free(a->key);
-        pem_free_certificates(a->known);
-        buf_done(&a->trusted);
+        pem_free_certificates(a->known_certs);
+        buf_done(&a->trusted_pem);
         mem_free(a);
     }
 }
 
 const struct buf *ca_trusted_certificates(const struct ca *a)
 {
-    return &a->trusted;
+    return &a->trusted_pem;
 }
 
 /* ---- The names of a node ---- */
@@ -369,7 +372,7 @@ static bool is_host_name(const char *text)
     }
 }
 
-static void add_name(GENERAL_NAMES *names, int type, const char *text)
+static void add_alt_name(GENERAL_NAMES *names, int type, const char *text)
 {
     GENERAL_NAME *name = a2i_GENERAL_NAME(NULL, NULL, NULL, type, text, 0);
 
@@ -385,7 +388,7 @@ static void add_name(GENERAL_NAMES *names, int type, const char *text)
 
 /* Adds an IP address or a host name to a certificate's names. Returns false if the text is
  * neither. */
-static bool add_host(GENERAL_NAMES *names, const char *text, size_t size)
+static bool add_host_alt_name(GENERAL_NAMES *names, const char *text, size_t size)
 {
     char host[UNITS_HOST_SIZE];
     struct in6_addr address;
@@ -400,16 +403,16 @@ static bool add_host(GENERAL_NAMES *names, const char *text, size_t size)
     if (!is_ip && !is_host_name(host)) {
         return false;
     }
-    add_name(names, is_ip ? GEN_IPADD : GEN_DNS, host);
+    add_alt_name(names, is_ip ? GEN_IPADD : GEN_DNS, host);
     return true;
 }
 
-static int add_hosts(GENERAL_NAMES *names, const char *list, struct ctl_error *e)
+static int add_host_list_alt_names(GENERAL_NAMES *names, const char *list, struct ctl_error *e)
 {
     for (; list; list = strchr(list, ',') ? strchr(list, ',') + 1 : NULL) {
         list += strspn(list, " ");
         size_t size = strcspn(list, ",");
-        if (!add_host(names, list, size)) {
+        if (!add_host_alt_name(names, list, size)) {
             return ctl_fail(e, -RD_EUSAGE,
                             "--host: '%.*s' is neither a host name nor an IP address; write it "
                             "without a port, as in n1.example.org or 10.0.0.1",
@@ -419,49 +422,52 @@ static int add_hosts(GENERAL_NAMES *names, const char *list, struct ctl_error *e
     return 0;
 }
 
-static int add_names(GENERAL_NAMES *names, const struct ca_request *r, struct ctl_error *e)
+static int add_node_alt_names(GENERAL_NAMES *names, const struct certificate_request *r,
+                              struct ctl_error *e)
 {
     char prefix[TLS_URI_SIZE], uri[TLS_URI_SIZE + 16];
     struct host_port address;
 
-    tls_name_prefix(r->cluster, prefix);
+    tls_cluster_uri_prefix(r->cluster, prefix);
     (void)snprintf(uri, sizeof uri, "%s%" PRIu32, prefix, r->id);
-    add_name(names, GEN_URI, uri);
+    add_alt_name(names, GEN_URI, uri);
     if (r->name) {
-        (void)add_host(names, r->name, strlen(r->name));
+        (void)add_host_alt_name(names, r->name, strlen(r->name));
     }
     if (units_parse_host_port(r->address, &address) == 0) {
-        (void)add_host(names, address.host, strcspn(address.host, "%"));
+        (void)add_host_alt_name(names, address.host, strcspn(address.host, "%"));
     }
-    int code = add_hosts(names, r->hosts, e);
-    return code ? code : add_hosts(names, "localhost,127.0.0.1,::1", e);
+    int code = add_host_list_alt_names(names, r->extra_hosts, e);
+    return code ? code : add_host_list_alt_names(names, "localhost,127.0.0.1,::1", e);
 }
 
 /* ---- The certificate of a node ---- */
 
-static bool fill_node(const struct ca *a, const struct ca_request *r, X509 *cert, EVP_PKEY *key)
+static bool fill_node_certificate(const struct ca *a, const struct certificate_request *r,
+                                  X509 *cert, EVP_PKEY *key)
 {
     char name[32];
-    bool is_done = init_certificate(cert, key, r->days ? r->days : CA_NODE_DAYS);
+    bool is_done = init_certificate(cert, key, r->validity_days ? r->validity_days : CA_NODE_DAYS);
 
     for (uint32_t i = 0; is_done && i < a->chain_count; i++) {
-        is_done = !ends_before(a->chain[i], cert) ||
+        is_done = !expires_before(a->chain[i], cert) ||
                   X509_set1_notAfter(cert, X509_get0_notAfter(a->chain[i])) == 1;
     }
     (void)snprintf(name, sizeof name, "raftd node %" PRIu32, r->id);
     return is_done &&
-           (r->is_by_hand || add_to_subject(cert, NID_organizationalUnitName, TLS_PREPARED)) &&
+           (r->is_manual_setup || add_to_subject(cert, NID_organizationalUnitName, TLS_PREPARED)) &&
            add_to_subject(cert, NID_commonName, name);
 }
 
-static int make_node(const struct ca *a, const struct ca_request *r, GENERAL_NAMES *names,
-                     struct buf *cert, struct buf *key, struct ctl_error *e)
+static int make_node_certificate(const struct ca *a, const struct certificate_request *r,
+                                 GENERAL_NAMES *names, struct buf *cert, struct buf *key,
+                                 struct ctl_error *e)
 {
     EVP_PKEY *pair = new_key();
     X509 *made = X509_new();
-    bool is_made = pair && made && fill_node(a, r, made, pair) &&
+    bool is_made = pair && made && fill_node_certificate(a, r, made, pair) &&
                    X509_add1_ext_i2d(made, NID_subject_alt_name, names, 0, 0) == 1 &&
-                   sign(made, node_extensions, a->chain[0], a->key);
+                   sign_certificate(made, node_extensions, a->chain[0], a->key);
 
     if (is_made) {
         pem_put_certificate(made, cert);
@@ -475,17 +481,17 @@ static int make_node(const struct ca *a, const struct ca_request *r, GENERAL_NAM
     return is_made ? 0 : fail_in_openssl("the certificate", e);
 }
 
-int ca_issue(const struct ca *a, const struct ca_request *request, struct buf *cert,
-             struct buf *key, struct ctl_error *e)
+int ca_issue_certificate(const struct ca *a, const struct certificate_request *request,
+                         struct buf *cert, struct buf *key, struct ctl_error *e)
 {
-    const struct pem_node node = {cert, key, &a->trusted, request->cluster, request->id};
+    const struct node_tls_files node = {cert, key, &a->trusted_pem, request->cluster, request->id};
     GENERAL_NAMES *names = GENERAL_NAMES_new();
-    int code = add_names(names, request, e);
+    int code = add_node_alt_names(names, request, e);
 
-    code = code ? code : make_node(a, request, names, cert, key, e);
+    code = code ? code : make_node_certificate(a, request, names, cert, key, e);
     GENERAL_NAMES_free(names);
     /* An operator's own CA may not be in `ca`, have a weak key, or restrict the names. */
-    if (code == 0 && !pem_is_usable(&node, e)) {
+    if (code == 0 && !pem_node_is_usable(&node, e)) {
         return ctl_fail(e, e->code,
                         "members would refuse a certificate of this CA: %s. See \"Your "
                         "own authority\" in docs/tls.md",

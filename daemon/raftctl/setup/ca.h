@@ -24,10 +24,10 @@ void ca_warn_of_clock(const char *command);
 
 /* Returns the tls_ca_id() of the last certificate in `ca` if that is a root CA with this
  * key, and otherwise 0. */
-uint64_t ca_added_last(const struct buf *ca, const struct buf *key);
+uint64_t ca_last_id_if_key_matches(const struct buf *ca, const struct buf *key);
 /* Returns true if the file `key` has the key of a valid CA from the files `ca` or `cert`, so that
  * `invite` could sign with it. */
-bool ca_has_key(const char *ca, const char *cert, const char *key);
+bool ca_key_file_is_usable(const char *ca, const char *cert, const char *key);
 
 struct ca_files {
     const char *ca;
@@ -46,19 +46,20 @@ void ca_free(struct ca *a); /* Frees the CA, which may be NULL. */
  * result. */
 const struct buf *ca_trusted_certificates(const struct ca *a);
 
-struct ca_request {
+struct certificate_request {
     const char *cluster;
     uint32_t id;
     const char *name;    /* of the node; left out if it is NULL or not a valid host name */
     const char *address; /* HOST:PORT */
-    const char *hosts;   /* of --host: names and IP addresses, with commas between them; or NULL */
-    bool is_by_hand;     /* the node was set up without init or join: no TLS_PREPARED */
-    uint32_t days;       /* 0: CA_NODE_DAYS. A certificate never outlives its CA */
+    const char
+        *extra_hosts;     /* of --host: names and IP addresses, with commas between them; or NULL */
+    bool is_manual_setup; /* the node was set up without init or join: no TLS_PREPARED */
+    uint32_t validity_days; /* 0: CA_NODE_DAYS. A certificate never outlives its CA */
 };
 
-/* Issues a node certificate, and appends it and its new key. Returns -RD_EUSAGE if `hosts` is not
- * valid. */
-int ca_issue(const struct ca *a, const struct ca_request *request, struct buf *cert,
-             struct buf *key, struct ctl_error *e);
+/* Issues a node certificate, and appends it and its new key. Returns -RD_EUSAGE if `extra_hosts` is
+ * not valid. */
+int ca_issue_certificate(const struct ca *a, const struct certificate_request *request,
+                         struct buf *cert, struct buf *key, struct ctl_error *e);
 
 #endif

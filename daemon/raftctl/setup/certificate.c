@@ -9,17 +9,17 @@
 #include "base/units.h"
 #include "raftctl/setup/pem.h"
 
-uint32_t certificate_node(const struct buf *cert, const char *cluster)
+uint32_t certificate_node_id(const struct buf *cert, const char *cluster)
 {
-    STACK_OF(X509) *all = pem_certificates(cert);
+    STACK_OF(X509) *all = pem_parse_certs(cert);
     char uri[TLS_URI_SIZE] = "", prefix[TLS_URI_SIZE];
     uint64_t id = 0;
 
     if (sk_X509_num(all) > 0) {
-        tls_name_of(sk_X509_value(all, 0), uri);
+        tls_get_cert_uri(sk_X509_value(all, 0), uri);
     }
     pem_free_certificates(all);
-    tls_name_prefix(cluster, prefix);
+    tls_cluster_uri_prefix(cluster, prefix);
     if (strncmp(uri, prefix, strlen(prefix)) != 0 ||
         units_parse_number(uri + strlen(prefix), 1, UINT32_MAX, &id)) {
         return 0;
@@ -27,10 +27,11 @@ uint32_t certificate_node(const struct buf *cert, const char *cluster)
     return (uint32_t)id;
 }
 
-bool certificate_is_prepared(const struct buf *cert)
+bool certificate_is_from_setup(const struct buf *cert)
 {
-    STACK_OF(X509) *all = pem_certificates(cert);
-    const bool is_prepared = sk_X509_num(all) > 0 && tls_is_prepared(sk_X509_value(all, 0));
+    STACK_OF(X509) *all = pem_parse_certs(cert);
+    const bool is_prepared =
+        sk_X509_num(all) > 0 && tls_cert_made_by_raftctl(sk_X509_value(all, 0));
 
     pem_free_certificates(all);
     return is_prepared;
@@ -38,7 +39,7 @@ bool certificate_is_prepared(const struct buf *cert)
 
 bool certificate_is_signed_by(const struct buf *cert, const struct buf *ca)
 {
-    STACK_OF(X509) *chain = pem_certificates(cert), *trusted = pem_certificates(ca);
+    STACK_OF(X509) *chain = pem_parse_certs(cert), *trusted = pem_parse_certs(ca);
     X509_STORE_CTX *verify = X509_STORE_CTX_new();
 
     rd_assert(verify && X509_STORE_CTX_init(verify, NULL, sk_X509_value(chain, 0), chain) == 1);
@@ -54,7 +55,7 @@ bool certificate_is_signed_by(const struct buf *cert, const struct buf *ca)
 
 struct issuers certificate_issuers(const struct buf *cert, const struct buf *ca, struct buf *signer)
 {
-    STACK_OF(X509) *known = pem_certificates(cert), *trusted = pem_certificates(ca);
+    STACK_OF(X509) *known = pem_parse_certs(cert), *trusted = pem_parse_certs(ca);
     X509 *at = sk_X509_value(known, 0);
     struct issuers found = {0};
 
@@ -71,27 +72,27 @@ struct issuers certificate_issuers(const struct buf *cert, const struct buf *ca,
     return found;
 }
 
-static int check_time(const X509 *cert, struct ctl_error *e)
+static int check_validity_period(const X509 *cert, struct ctl_error *e)
 {
     const ASN1_TIME *from = X509_get0_notBefore(cert), *until = X509_get0_notAfter(cert);
-    const bool is_early = tls_is_future(from);
+    const bool is_early = tls_time_is_in_future(from);
 
-    if (!is_early && tls_is_future(until)) {
+    if (!is_early && tls_time_is_in_future(until)) {
         return 0;
     }
     return ctl_fail(
         e, -RD_EINVALID,
         "the certificate in the invitation is valid from %s to %s, but the clock of this "
         "host shows %s. %s",
-        pem_date(from).text, pem_date(until).text, pem_date(NULL).text,
+        pem_format_date(from).text, pem_format_date(until).text, pem_format_date(NULL).text,
         is_early ? "Correct the clock here, or on the host that made the invitation"
                  : "Get a new invitation from raftctl invite, or correct the clock");
 }
 
 int certificate_check_time(const struct buf *cert, struct ctl_error *e)
 {
-    STACK_OF(X509) *all = pem_certificates(cert);
-    int code = sk_X509_num(all) > 0 ? check_time(sk_X509_value(all, 0), e) : 0;
+    STACK_OF(X509) *all = pem_parse_certs(cert);
+    int code = sk_X509_num(all) > 0 ? check_validity_period(sk_X509_value(all, 0), e) : 0;
 
     pem_free_certificates(all);
     return code;
@@ -101,12 +102,12 @@ int certificate_check_time(const struct buf *cert, struct ctl_error *e)
 
 void certificate_describe(const struct buf *cert, struct buf *out)
 {
-    STACK_OF(X509) *all = pem_certificates(cert);
+    STACK_OF(X509) *all = pem_parse_certs(cert);
 
     if (sk_X509_num(all) > 0) {
         buf_printf(out, "valid until %s for ",
-                   pem_date(X509_get0_notAfter(sk_X509_value(all, 0))).text);
-        if (!tls_put_hosts(sk_X509_value(all, 0), NULL, ", ", out)) {
+                   pem_format_date(X509_get0_notAfter(sk_X509_value(all, 0))).text);
+        if (!tls_append_cert_hosts(sk_X509_value(all, 0), NULL, ", ", out)) {
             buf_put_str(out, "no host name");
         }
     }
@@ -115,7 +116,7 @@ void certificate_describe(const struct buf *cert, struct buf *out)
 
 bool certificate_has_host(const struct buf *cert, const char *host)
 {
-    STACK_OF(X509) *all = pem_certificates(cert);
+    STACK_OF(X509) *all = pem_parse_certs(cert);
     X509 *first = sk_X509_value(all, 0);
     const bool has = first && (X509_check_ip_asc(first, host, 0) == 1 ||
                                X509_check_host(first, host, 0, 0, NULL) == 1);
@@ -126,9 +127,9 @@ bool certificate_has_host(const struct buf *cert, const char *host)
 
 bool certificate_lost_hosts(const struct buf *old, const struct buf *fresh, struct buf *out)
 {
-    STACK_OF(X509) *before = pem_certificates(old), *after = pem_certificates(fresh);
+    STACK_OF(X509) *before = pem_parse_certs(old), *after = pem_parse_certs(fresh);
     const bool has_lost =
-        tls_put_hosts(sk_X509_value(before, 0), sk_X509_value(after, 0), ",", out);
+        tls_append_cert_hosts(sk_X509_value(before, 0), sk_X509_value(after, 0), ",", out);
 
     pem_free_certificates(before);
     pem_free_certificates(after);

@@ -10,11 +10,11 @@
 
 /* Returns the id of the node that the certificate names in this cluster, or 0 if it names none or
  * is no certificate. */
-uint32_t certificate_node(const struct buf *cert, const char *cluster);
+uint32_t certificate_node_id(const struct buf *cert, const char *cluster);
 
 /* Returns true if the certificate is flagged as that of a node which `raftctl init` or `join` has
  * set up. */
-bool certificate_is_prepared(const struct buf *cert);
+bool certificate_is_from_setup(const struct buf *cert);
 
 /* Returns true if a CA in `ca` has signed the certificate. Expiry is ignored. */
 bool certificate_is_signed_by(const struct buf *cert, const struct buf *ca);

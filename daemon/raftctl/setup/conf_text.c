@@ -9,10 +9,10 @@
 
 /* Where a key is in the text, as offsets. The end of a line is before its line break. */
 struct key_position {
-    unsigned line;           /* of the key; 0: there is none */
-    size_t value, value_end; /* in that line: after the =, and its end */
-    size_t example_end;      /* of "#key = ..."; 0: there is none */
-    size_t section_end;      /* of the section's last setting, or its heading; 0: there is none */
+    unsigned line;                 /* of the key; 0: there is none */
+    size_t value_start, value_end; /* in that line: after the =, and its end */
+    size_t commented_example_end;  /* of "#key = ..."; 0: there is none */
+    size_t section_end; /* of the section's last setting, or its heading; 0: there is none */
 };
 
 /* Returns the line break that the file's first line uses, so that new lines match it. */
@@ -25,7 +25,7 @@ static const char *line_break(const struct buf *text)
 
 /* If the text begins with `name` and then one of the characters in `ends`, returns what follows.
  * Otherwise it returns NULL. */
-static const char *after_name(const char *text, const char *name, const char *ends)
+static const char *skip_matching_name(const char *text, const char *name, const char *ends)
 {
     for (text = typed_skip_blanks(text); *name; name++, text++) {
         if (tolower((unsigned char)*text) != *name &&
@@ -39,7 +39,7 @@ static const char *after_name(const char *text, const char *name, const char *en
 
 static struct key_position find_key(const struct buf *text, const char *section, const char *key)
 {
-    struct text_reader lines = text_reader_of(text);
+    struct text_reader lines = text_reader_for_file(text);
     struct text_line next;
     struct buf copy = BUF_INIT;
     struct key_position f = {0};
@@ -53,14 +53,15 @@ static struct key_position find_key(const struct buf *text, const char *section,
         all[end] = 0;
         const char *line = typed_skip_blanks(all + at);
         const bool is_comment = *line == '#' || *line == ';';
-        const char *value = after_name(line + is_comment, key, is_comment ? "=" : "=:");
+        const char *value = skip_matching_name(line + is_comment, key, is_comment ? "=" : "=:");
 
-        is_inside = *line == '[' ? after_name(line + 1, section, "]") != NULL : is_inside;
+        is_inside = *line == '[' ? skip_matching_name(line + 1, section, "]") != NULL : is_inside;
         if (is_inside && is_comment) {
-            f.example_end = value ? end : f.example_end;
+            f.commented_example_end = value ? end : f.commented_example_end;
         } else if (is_inside && value) {
-            f = (struct key_position){
-                .line = (unsigned)lines.number, .value = (size_t)(value - all), .value_end = end};
+            f = (struct key_position){.line = (unsigned)lines.line_number,
+                                      .value_start = (size_t)(value - all),
+                                      .value_end = end};
         } else if (is_inside && *line) {
             f.section_end = end;
         }
@@ -75,12 +76,12 @@ unsigned conf_text_get(const struct buf *text, const char *section, const char *
     const struct key_position f = find_key(text, section, key);
 
     if (f.line) {
-        buf_put(typed, text->data + f.value, f.value_end - f.value);
+        buf_put(typed, text->data + f.value_start, f.value_end - f.value_start);
     }
     return f.line;
 }
 
-static void splice(struct buf *text, size_t from, size_t to, const struct buf *with)
+static void replace_range(struct buf *text, size_t from, size_t to, const struct buf *with)
 {
     struct buf out = BUF_INIT;
 
@@ -93,7 +94,7 @@ static void splice(struct buf *text, size_t from, size_t to, const struct buf *w
 
 /* Appends the trailing comment of a value, with the blanks before it. The comment begins at the
  * first blank before a # or ; at which the text can be cut without changing the value. */
-static void put_comment(const char *typed, struct buf *out)
+static void put_trailing_comment(const char *typed, struct buf *out)
 {
     for (size_t i = 0; typed[i]; i++) {
         const char *mark = typed_skip_blanks(typed + i);
@@ -102,7 +103,7 @@ static void put_comment(const char *typed, struct buf *out)
         }
         char *before = mem_strdup(typed);
         before[i] = 0;
-        const bool is_comment = typed_same(before, typed);
+        const bool is_comment = typed_values_equal(before, typed);
         const bool is_word = !is_comment && isdigit((unsigned char)*typed_skip_blanks(before));
         mem_free(before);
         if (is_comment || is_word) { /* "1 #first" is a comment after a number, but not a text */
@@ -117,7 +118,7 @@ void conf_text_set(struct buf *text, const char *section, const char *key, const
 {
     const struct key_position f = find_key(text, section, key);
     const char *eol = line_break(text);
-    size_t at = f.example_end ? f.example_end : f.section_end;
+    size_t at = f.commented_example_end ? f.commented_example_end : f.section_end;
     struct buf with = BUF_INIT, old = BUF_INIT;
 
     if (!f.line && at) {
@@ -128,13 +129,13 @@ void conf_text_set(struct buf *text, const char *section, const char *key, const
                    key);
     }
     buf_put_str(&with, *value ? " " : "");
-    typed_write(value, &with);
+    typed_put_quoted_if_needed(value, &with);
     if (f.line) {
-        buf_put(&old, text->data + f.value, f.value_end - f.value);
-        put_comment(buf_str(&old), &with);
-        splice(text, f.value, f.value_end, &with);
+        buf_put(&old, text->data + f.value_start, f.value_end - f.value_start);
+        put_trailing_comment(buf_str(&old), &with);
+        replace_range(text, f.value_start, f.value_end, &with);
     } else if (at) {
-        splice(text, at, at, &with);
+        replace_range(text, at, at, &with);
     } else {
         buf_printf(text, "%s%s", buf_str(&with), eol);
     }

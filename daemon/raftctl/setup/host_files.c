@@ -34,14 +34,15 @@ static const char *const file_names[HOST_FILE_COUNT] = {[HOST_CA_KEY] = "ca.key"
                                                         [HOST_CA] = "ca.crt",
                                                         [HOST_UNFINISHED] = TLS_UNFINISHED};
 
-bool host_files_has(const struct host_files *s, enum host_file file)
+bool host_files_has_file(const struct host_files *s, enum host_file file)
 {
-    return access(s->files[file], F_OK) == 0;
+    return access(s->tls_paths[file], F_OK) == 0;
 }
 
 bool host_files_is_member(const struct host_files *s)
 {
-    return !s->is_unfinished && (s->data.kind == DATA_FOUNDED || s->data.kind == DATA_MEMBER);
+    return !s->was_interrupted &&
+           (s->data_state.kind == DATA_FOUNDED || s->data_state.kind == DATA_MEMBER);
 }
 
 int host_files_read(const char *path, struct buf *out, struct stat *st, struct ctl_error *e)
@@ -59,7 +60,7 @@ int host_files_read(const char *path, struct buf *out, struct stat *st, struct c
                 : 0;
 }
 
-bool host_files_has_bytes(const char *path, const struct buf *bytes)
+bool host_files_content_equals(const char *path, const struct buf *bytes)
 {
     struct buf own = BUF_INIT;
     struct ctl_error ignored;
@@ -73,7 +74,7 @@ bool host_files_has_bytes(const char *path, const struct buf *bytes)
 /* ---- Paths ---- */
 
 /* Copies the directory part of a path into `dir`. The root directory becomes "". */
-static void dir_of(const char *path, char *dir, size_t size)
+static void copy_directory_part(const char *path, char *dir, size_t size)
 {
     const char *slash = strrchr(path, '/');
 
@@ -108,68 +109,71 @@ static bool is_in_data_dir(const struct host_files *s, const char *absolute)
            (absolute[strlen(dir)] == '/' || !absolute[strlen(dir)]);
 }
 
-bool host_files_uses(const struct host_files *s, const char *path)
+bool host_files_raftd_uses_path(const struct host_files *s, const char *path)
 {
     char absolute[PATH_MAX];
 
     if (make_absolute(path, absolute)) {
         return false;
     }
-    bool is_used = is_in_data_dir(s, absolute) || strcmp(absolute, s->config) == 0;
+    bool is_used = is_in_data_dir(s, absolute) || strcmp(absolute, s->config_path) == 0;
     for (size_t i = HOST_KEY; i < HOST_FILE_COUNT; i++) {
-        is_used = is_used || strcmp(absolute, s->files[i]) == 0;
+        is_used = is_used || strcmp(absolute, s->tls_paths[i]) == 0;
     }
     return is_used;
 }
 
-static int find_paths(struct host_files *s, const char *path, struct ctl_error *e)
+static int derive_paths_from_config(struct host_files *s, const char *path, struct ctl_error *e)
 {
     const char *slash = strrchr(path, '/');
     char dir[PATH_MAX];
 
-    dir_of(path, dir, sizeof dir);
-    int code = make_absolute(dir, s->dir);
+    copy_directory_part(path, dir, sizeof dir);
+    int code = make_absolute(dir, s->config_dir);
     if (code || (slash && !slash[1])) {
         return ctl_fail(e, -RD_EINVALID, "'%s' cannot be the configuration: %s. Name a file", path,
                         err_text(code ? code : -EISDIR));
     }
-    (void)snprintf(s->config, sizeof s->config, "%s/%s", s->dir, slash ? slash + 1 : path);
+    (void)snprintf(s->config_path, sizeof s->config_path, "%s/%s", s->config_dir,
+                   slash ? slash + 1 : path);
     for (size_t i = 0; i < HOST_FILE_COUNT; i++) {
-        (void)snprintf(s->files[i], sizeof s->files[i], "%s/tls/%s", s->dir, file_names[i]);
+        (void)snprintf(s->tls_paths[i], sizeof s->tls_paths[i], "%s/tls/%s", s->config_dir,
+                       file_names[i]);
     }
-    s->is_default = place_is_same(path, CONFIG_DEFAULT_PATH);
-    s->is_service = geteuid() == 0 && service_has_config(path);
+    s->is_default_config = place_is_same_file(path, CONFIG_DEFAULT_PATH);
+    s->is_systemd_service = geteuid() == 0 && service_uses_config(path);
     return 0;
 }
 
 /* Chooses the data directory: as configured, the default one, or beside the configuration. A
  * configuration without data_dir that may be in use keeps the default directory. */
-static void find_data_dir(struct host_files *s)
+static void choose_data_dir(struct host_files *s)
 {
-    const struct setting given = plan_get(&s->plan, "node", "data_dir", TYPED_TEXT | TYPED_PATH);
-    const bool is_system = geteuid() == 0 && place_is_same(s->config, SERVICE_CONFIG);
+    const struct setting given =
+        plan_get_current(&s->plan, "node", "data_dir", TYPED_TEXT | TYPED_PATH);
+    const bool is_system = geteuid() == 0 && place_is_same_file(s->config_path, SERVICE_CONFIG);
 
-    s->is_beside_config =
-        !is_system && (given.is_given || !s->id || access(DEFAULT_DATA_DIR "/log", F_OK) != 0);
-    if (given.is_given || !s->is_beside_config) {
+    s->data_beside_config =
+        !is_system && (given.is_given || !s->node_id || access(DEFAULT_DATA_DIR "/log", F_OK) != 0);
+    if (given.is_given || !s->data_beside_config) {
         (void)snprintf(s->data_dir, sizeof s->data_dir, "%s",
                        given.is_given ? given.value : DEFAULT_DATA_DIR);
     } else {
-        (void)snprintf(s->data_dir, sizeof s->data_dir, "%s/data", s->dir);
+        (void)snprintf(s->data_dir, sizeof s->data_dir, "%s/data", s->config_dir);
     }
 }
 
 /* Chooses the path of the admin socket. Beside the configuration, a raftd that runs as another user
  * needs a directory of its own for the socket. */
-static void find_socket(struct host_files *s)
+static void choose_admin_socket(struct host_files *s)
 {
-    const struct setting given = plan_get(&s->plan, "admin", "socket", TYPED_TEXT);
+    const struct setting given = plan_get_current(&s->plan, "admin", "socket", TYPED_TEXT);
 
-    if (given.is_given || !s->is_beside_config) {
+    if (given.is_given || !s->data_beside_config) {
         (void)snprintf(s->socket, sizeof s->socket, "%s",
                        given.is_given ? given.value : CTL_SOCKET_DEFAULT);
     } else {
-        (void)snprintf(s->socket, sizeof s->socket, "%s/%sraftd.sock", s->dir,
+        (void)snprintf(s->socket, sizeof s->socket, "%s/%sraftd.sock", s->config_dir,
                        s->owner.name[0] ? "run/" : "");
     }
 }
@@ -177,16 +181,17 @@ static void find_socket(struct host_files *s)
 /* ---- The user of raftd ---- */
 
 /* Returns the first path of the node that raftd's user could not access, or NULL. */
-static const char *out_of_reach(const struct host_files *s, char socket_dir[HOST_PATH_SIZE])
+static const char *first_inaccessible_path(const struct host_files *s,
+                                           char socket_dir[HOST_PATH_SIZE])
 {
-    dir_of(s->socket, socket_dir, HOST_PATH_SIZE);
+    copy_directory_part(s->socket, socket_dir, HOST_PATH_SIZE);
     const struct {
         const char *path;
         int mode;
-    } needs[] = {{s->config, R_OK},
-                 {s->files[HOST_UNFINISHED], F_OK},
+    } needs[] = {{s->config_path, R_OK},
+                 {s->tls_paths[HOST_UNFINISHED], F_OK},
                  {s->data_dir, F_OK},
-                 {socket_dir, s->is_service ? F_OK : W_OK}};
+                 {socket_dir, s->is_systemd_service ? F_OK : W_OK}};
 
     for (size_t i = 0; i < sizeof needs / sizeof needs[0]; i++) {
         if (!owner_may_access(&s->owner, needs[i].path, needs[i].mode)) {
@@ -198,23 +203,23 @@ static const char *out_of_reach(const struct host_files *s, char socket_dir[HOST
 
 /* Chooses the user that raftd will run as, and the socket. If root sets up a node in a place that
  * the user raftd cannot reach, raftd runs as root. */
-static void find_owner(struct host_files *s)
+static void choose_raftd_user(struct host_files *s)
 {
     char socket_dir[HOST_PATH_SIZE];
 
-    s->owner = owner_of(s->data_dir);
-    find_socket(s);
-    if (s->owner.name[0] && s->is_beside_config && out_of_reach(s, socket_dir)) {
-        s->owner = owner_caller();
-        find_socket(s);
+    s->owner = owner_for_data_dir(s->data_dir);
+    choose_admin_socket(s);
+    if (s->owner.name[0] && s->data_beside_config && first_inaccessible_path(s, socket_dir)) {
+        s->owner = owner_current_user();
+        choose_admin_socket(s);
     }
 }
 
-static int check_reach(const struct host_files *s, struct ctl_error *e)
+static int check_raftd_user_access(const struct host_files *s, struct ctl_error *e)
 {
     char socket_dir[HOST_PATH_SIZE];
-    const char *path = out_of_reach(s, socket_dir);
-    struct file_place p;
+    const char *path = first_inaccessible_path(s, socket_dir);
+    struct resolved_path p;
 
     if (path) {
         return ctl_fail(e, -RD_EPERMISSION,
@@ -222,9 +227,9 @@ static int check_reach(const struct host_files *s, struct ctl_error *e)
                         "that path and the directories above it, and repeat the command",
                         s->owner.name[0] ? "the user " : "this user", s->owner.name, path);
     }
-    int code = place_open(s->socket, false, &p, e);
+    int code = place_resolve_path(s->socket, false, &p, e);
     if (code == 0) {
-        code = p.has_dir || s->is_service ? 0 : place_check_writable(socket_dir, e);
+        code = p.parent_exists || s->is_systemd_service ? 0 : place_check_writable(socket_dir, e);
         place_close(&p);
     }
     return code;
@@ -232,11 +237,11 @@ static int check_reach(const struct host_files *s, struct ctl_error *e)
 
 /* ---- Opening ---- */
 
-int host_files_lock(const char *file, struct ctl_error *e)
+int host_files_lock_dir(const char *file, struct ctl_error *e)
 {
     char dir[HOST_PATH_SIZE];
 
-    dir_of(file, dir, sizeof dir);
+    copy_directory_part(file, dir, sizeof dir);
     int fd = open(*dir ? dir : "/", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     const int error = fd < 0 || flock(fd, LOCK_EX | LOCK_NB) ? errno : 0;
 
@@ -254,28 +259,28 @@ int host_files_lock(const char *file, struct ctl_error *e)
                     dir, err_text(-error));
 }
 
-static int lock(struct host_files *s, struct ctl_error *e)
+static int lock_config_dir(struct host_files *s, struct ctl_error *e)
 {
-    s->lock = host_files_lock(s->config, e);
-    return s->lock < 0 ? s->lock : 0;
+    s->lock_fd = host_files_lock_dir(s->config_path, e);
+    return s->lock_fd < 0 ? s->lock_fd : 0;
 }
 
 static void read_settings(struct host_files *s)
 {
-    const struct setting given = plan_get(&s->plan, "node", "id", TYPED_WORD);
-    const struct setting cert = plan_get(&s->plan, "tls", "cert", TYPED_TEXT | TYPED_PATH);
+    const struct setting given = plan_get_current(&s->plan, "node", "id", TYPED_WORD);
+    const struct setting cert = plan_get_current(&s->plan, "tls", "cert", TYPED_TEXT | TYPED_PATH);
     uint64_t id = 0;
 
     (void)units_parse_number(given.value, 1, UINT32_MAX, &id);
-    s->id = given.is_given ? (uint32_t)id : tls_node_id(cert.value);
+    s->node_id = given.is_given ? (uint32_t)id : tls_read_cert_node_id(cert.value);
     s->has_tls = cert.value[0] != 0;
-    s->is_template = cert.is_in_file && s->has_tls && !given.is_given;
-    s->is_unfinished = host_files_has(s, HOST_UNFINISHED);
-    find_data_dir(s);
-    if (!given.is_given && s->plan.exists) {
-        s->id = config_find_id(s->data_dir, cert.value);
+    s->is_config_template = cert.is_in_file && s->has_tls && !given.is_given;
+    s->was_interrupted = host_files_has_file(s, HOST_UNFINISHED);
+    choose_data_dir(s);
+    if (!given.is_given && s->plan.file_exists) {
+        s->node_id = config_find_node_id(s->data_dir, cert.value);
     }
-    find_owner(s);
+    choose_raftd_user(s);
 }
 
 int host_files_open(struct ctl *ctl, const struct invocation *inv, struct host_files **out,
@@ -283,31 +288,31 @@ int host_files_open(struct ctl *ctl, const struct invocation *inv, struct host_f
 {
     const char *path = node_config_path(inv);
     struct host_files *s = *out = mem_zalloc(sizeof *s);
-    struct file_place p;
+    struct resolved_path p;
 
-    s->lock = -1;
+    s->lock_fd = -1;
     (void)umask(077);
     int code = place_check_writable(path, e);
-    code = code ? code : find_paths(s, path, e);
-    code = code || access(s->dir, F_OK) ? code : lock(s, e);
-    code = code ? code : plan_open(s->config, &s->plan, e);
+    code = code ? code : derive_paths_from_config(s, path, e);
+    code = code || access(s->config_dir, F_OK) ? code : lock_config_dir(s, e);
+    code = code ? code : plan_open(s->config_path, &s->plan, e);
     if (code) {
         return code;
     }
     read_settings(s);
-    ctl->socket = inv->set[OPT_SOCKET] ? ctl->socket : s->socket;
-    code = place_open(s->data_dir, false, &p, e);
+    ctl->socket_path = inv->given[OPT_SOCKET] ? ctl->socket_path : s->socket;
+    code = place_resolve_path(s->data_dir, false, &p, e);
     if (code) {
         return code;
     }
     place_close(&p);
-    return node_data_inspect(ctl, s->data_dir, &s->data, e);
+    return node_data_inspect(ctl, s->data_dir, &s->data_state, e);
 }
 
 void host_files_close(struct host_files *s)
 {
-    standstill_end(&s->standstill);
-    fd_close(s->lock);
+    standstill_restart_socket(&s->stopped_raftd);
+    fd_close(s->lock_fd);
     plan_done(&s->plan);
     mem_free(s);
 }
@@ -319,39 +324,41 @@ static bool is_same_text(const char *a, const char *b)
     return strcmp(a, b) == 0;
 }
 
-static void plan_identity(struct host_files *s, const struct setup_node *node)
+static void plan_identity_settings(struct host_files *s, const struct setup_node *node)
 {
     const struct {
         const char *section, *key, *name, *value;
-        unsigned how;
+        unsigned parse_flags;
         bool (*is_same)(const char *a, const char *b);
     } rows[] = {
         {"node", "name", "[node] name", node->name, TYPED_TEXT, is_same_text},
         {"node", "advertise", "[node] advertise", node->address, TYPED_WORD, units_same_address},
         {"cluster", "name", "[cluster] name", node->cluster, TYPED_TEXT, is_same_text},
     };
-    const struct setting member = plan_get(&s->plan, "cluster", "member", TYPED_WORD);
+    const struct setting member = plan_get_current(&s->plan, "cluster", "member", TYPED_WORD);
     char id[16];
 
     (void)snprintf(id, sizeof id, "%" PRIu32, node->id);
-    (s->is_template ? plan_assume : plan_set)(&s->plan, "node", "id", id);
+    (s->is_config_template ? plan_set_without_writing : plan_set)(&s->plan, "node", "id", id);
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        const struct setting old = plan_get(&s->plan, rows[i].section, rows[i].key, rows[i].how);
+        const struct setting old =
+            plan_get_current(&s->plan, rows[i].section, rows[i].key, rows[i].parse_flags);
         if (!rows[i].value || (old.is_in_file && rows[i].is_same(old.value, rows[i].value))) {
             continue;
         }
-        if (old.value[0] && !rows[i].is_same(old.value, rows[i].value) && !node->replaces) {
-            plan_conflict(&s->plan, rows[i].name, &old, "but %s '%s'", node->source, rows[i].value);
+        if (old.value[0] && !rows[i].is_same(old.value, rows[i].value) && !node->overwrites_old) {
+            plan_add_conflict(&s->plan, rows[i].name, &old, "but %s '%s'", node->origin_text,
+                              rows[i].value);
         }
         plan_set(&s->plan, rows[i].section, rows[i].key, rows[i].value);
     }
     if (member.value[0]) {
-        plan_conflict(&s->plan, "[cluster] member", &member,
-                      "but this node may have no member lines, which found another cluster");
+        plan_add_conflict(&s->plan, "[cluster] member", &member,
+                          "but this node may have no member lines, which found another cluster");
     }
 }
 
-static void plan_tls(struct host_files *s)
+static void plan_tls_settings(struct host_files *s)
 {
     static const struct {
         const char *key, *name;
@@ -361,12 +368,13 @@ static void plan_tls(struct host_files *s)
                 {"ca", "[tls] ca", HOST_CA}};
 
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        const char *path = s->files[rows[i].file];
-        const struct setting old = plan_get(&s->plan, "tls", rows[i].key, TYPED_TEXT | TYPED_PATH);
-        const bool is_same = place_is_same(old.value, path);
+        const char *path = s->tls_paths[rows[i].file];
+        const struct setting old =
+            plan_get_current(&s->plan, "tls", rows[i].key, TYPED_TEXT | TYPED_PATH);
+        const bool is_same = place_is_same_file(old.value, path);
 
         if (old.value[0] && !is_same) {
-            plan_conflict(&s->plan, rows[i].name, &old, "but the new file is %s", path);
+            plan_add_conflict(&s->plan, rows[i].name, &old, "but the new file is %s", path);
         }
         plan_set(&s->plan, "tls", rows[i].key, is_same ? old.value : path);
     }
@@ -377,7 +385,7 @@ static void plan_tls(struct host_files *s)
 static bool listen_serves_address(const struct host_files *s, const struct setup_node *node,
                                   const struct host_port *own, const struct host_port *listen)
 {
-    const struct setting advertise = plan_get(&s->plan, "node", "advertise", TYPED_WORD);
+    const struct setting advertise = plan_get_current(&s->plan, "node", "advertise", TYPED_WORD);
 
     if (!endpoint_reaches_listener(own, listen)) {
         return false;
@@ -386,33 +394,33 @@ static bool listen_serves_address(const struct host_files *s, const struct setup
         return true; /* the operator has set both, and a router may map one port to the other */
     }
     /* The earlier node may have had another address. */
-    return listen->port == own->port && (!node->replaces || units_is_wildcard(listen));
+    return listen->port == own->port && (!node->overwrites_old || units_is_wildcard(listen));
 }
 
 /* Plans `listen` in [node] so that it serves the advertised address. A value that is no address is
  * left for plan_check() to report. */
-static void plan_listen(struct host_files *s, const struct setup_node *node,
-                        const struct host_port *own)
+static void plan_listen_setting(struct host_files *s, const struct setup_node *node,
+                                const struct host_port *own)
 {
-    const struct setting old = plan_get(&s->plan, "node", "listen", TYPED_WORD);
+    const struct setting old = plan_get_current(&s->plan, "node", "listen", TYPED_WORD);
     struct host_port listen = {"0.0.0.0", ENDPOINT_PORT}; /* the default */
     char text[UNITS_ADDRESS_SIZE];
 
     if (old.is_given ? units_parse_host_port(old.value, &listen) ||
                            listen_serves_address(s, node, own, &listen)
-                     : s->is_template && own->port == listen.port &&
+                     : s->is_config_template && own->port == listen.port &&
                            endpoint_reaches_listener(own, &listen)) {
-        if (listener_would_miss(&listen, node->address, false)) {
-            ctl_warn(s->config,
+        if (listener_would_miss_address(&listen, node->address, false)) {
+            ctl_warn(s->config_path,
                      "the other members will connect to %s, which listen = %s does not serve. "
                      "Correct listen, unless a proxy forwards that address",
                      node->address, old.value);
         }
         return;
     }
-    if (old.is_given && !node->replaces) {
-        plan_conflict(&s->plan, "[node] listen", &old, "but the other members will connect to %s",
-                      node->address);
+    if (old.is_given && !node->overwrites_old) {
+        plan_add_conflict(&s->plan, "[node] listen", &old,
+                          "but the other members will connect to %s", node->address);
     }
     listen = endpoint_listen_address(own);
     endpoint_text(&listen, text);
@@ -421,12 +429,12 @@ static void plan_listen(struct host_files *s, const struct setup_node *node,
 
 /* Plans a port for [http] that is derived from the node's port, because several nodes on one host
  * cannot all have the default. */
-static void plan_http(struct host_files *s, const struct host_port *own)
+static void plan_http_port(struct host_files *s, const struct host_port *own)
 {
     struct host_port http = endpoint_is_loopback(own) ? *own : (struct host_port){"127.0.0.1", 0};
     char text[UNITS_ADDRESS_SIZE];
 
-    if (plan_get(&s->plan, "http", "listen", TYPED_TEXT).is_given) {
+    if (plan_get_current(&s->plan, "http", "listen", TYPED_TEXT).is_given) {
         return; /* a variable may have a list, which one line of the file cannot record */
     }
     http.port =
@@ -436,21 +444,22 @@ static void plan_http(struct host_files *s, const struct host_port *own)
     plan_set(&s->plan, "http", "listen", text);
 }
 
-static int plan_beside(struct host_files *s, const struct host_port *own, struct ctl_error *e)
+static int plan_paths_beside_config(struct host_files *s, const struct host_port *own,
+                                    struct ctl_error *e)
 {
     if (strlen(s->socket) >= sizeof s->plan.config.admin_socket) {
         return ctl_fail(e, -RD_EINVALID,
                         "the path of the socket, %s, has %zu bytes, and the limit is %zu. Use a "
                         "directory with a shorter path, or set socket in [admin] of %s",
                         s->socket, strlen(s->socket), sizeof s->plan.config.admin_socket - 1,
-                        s->config);
+                        s->config_path);
     }
     plan_set_default(&s->plan, "node", "data_dir", s->data_dir);
     plan_set_default(&s->plan, "admin", "socket", s->socket);
     if (!s->owner.name[0]) { /* the caller runs raftd, and needs no group */
         plan_set_default(&s->plan, "admin", "group", "");
     }
-    plan_http(s, own);
+    plan_http_port(s, own);
     return 0;
 }
 
@@ -459,16 +468,16 @@ static int plan_settings(struct host_files *s, const struct setup_node *node, st
     struct host_port own;
 
     rd_assert(units_parse_host_port(node->address, &own) == 0);
-    plan_identity(s, node);
-    plan_listen(s, node, &own);
-    plan_tls(s);
-    plan_persist_variable(&s->plan, "node", "name");
-    plan_persist_variable(&s->plan, "node", "listen");
-    plan_persist_variable(&s->plan, "node", "data_dir");
-    plan_persist_variable(&s->plan, "admin", "socket");
-    int code = s->is_beside_config ? plan_beside(s, &own, e) : 0;
+    plan_identity_settings(s, node);
+    plan_listen_setting(s, node, &own);
+    plan_tls_settings(s);
+    plan_persist_env_variable(&s->plan, "node", "name");
+    plan_persist_env_variable(&s->plan, "node", "listen");
+    plan_persist_env_variable(&s->plan, "node", "data_dir");
+    plan_persist_env_variable(&s->plan, "admin", "socket");
+    int code = s->data_beside_config ? plan_paths_beside_config(s, &own, e) : 0;
     code = code ? code : plan_check(&s->plan, e);
-    if (code == 0 && !s->is_template &&
+    if (code == 0 && !s->is_config_template &&
         config_origin(&s->plan.config, "node", "name").is_computed) {
         plan_set(&s->plan, "node", "name", s->plan.config.node_name); /* the host may be renamed */
     }
@@ -477,33 +486,33 @@ static int plan_settings(struct host_files *s, const struct setup_node *node, st
 
 /* ---- Checks ---- */
 
-static int check_data(const struct host_files *s, bool may_run, struct ctl_error *e)
+static int check_data_unused(const struct host_files *s, bool may_run, struct ctl_error *e)
 {
-    const enum node_data_kind kind = s->data.kind;
+    const enum node_data_kind kind = s->data_state.kind;
     struct buf text = BUF_INIT;
     int code = -RD_ENOT_EMPTY;
 
     if (kind == DATA_REMOVED) {
         buf_printf(&text,
                    "%s has the data of node %" PRIu32 ", which was removed from its cluster. ",
-                   s->data_dir, s->data.id);
-        next_step_put_reset(s, "To delete that data, ", &text);
-    } else if (kind == DATA_MEMBER || (kind == DATA_FOUNDED && !s->is_unfinished)) {
+                   s->data_dir, s->data_state.id);
+        next_step_put_reset_command(s, "To delete that data, ", &text);
+    } else if (kind == DATA_MEMBER || (kind == DATA_FOUNDED && !s->was_interrupted)) {
         code = -RD_EALREADY_MEMBER;
         buf_printf(&text,
                    "this host is node %" PRIu32 " of a cluster already, with its data in %s. To "
                    "add a host to that cluster, use raftctl invite. A node of another cluster "
                    "needs its own configuration (--config) and data directory",
-                   s->data.id, s->data_dir);
-    } else if (kind == DATA_HALF_MADE && !s->is_unfinished) {
+                   s->data_state.id, s->data_dir);
+    } else if (kind == DATA_HALF_MADE && !s->was_interrupted) {
         buf_printf(&text,
                    "raftctl restore was interrupted in %s. Repeat it, or empty that directory",
                    s->data_dir);
-    } else if (s->data.is_running && !may_run) {
+    } else if (s->data_state.raftd_runs && !may_run) {
         code = -RD_ENOT_READY;
         buf_printf(&text, "raftd runs on %s%s. Stop it%s, and repeat the command", s->data_dir,
                    kind == DATA_UNUSED ? ", in no cluster" : "",
-                   s->is_service ? " (" SERVICE_STOP ")" : "");
+                   s->is_systemd_service ? " (" SERVICE_STOP ")" : "");
     }
     code = text.size ? ctl_fail(e, code, "%s", buf_str(&text)) : 0;
     buf_done(&text);
@@ -513,24 +522,24 @@ static int check_data(const struct host_files *s, bool may_run, struct ctl_error
 /* Fails if the data directory is in use or has data. An idle service is allowed, because the
  * service is enabled, so an empty raftd runs on each host that has booted since the
  * installation. */
-int host_files_check_data(const struct host_files *s, struct ctl_error *e)
+int host_files_check_data_unused(const struct host_files *s, struct ctl_error *e)
 {
-    return check_data(s, s->is_service && s->data.is_idle, e);
+    return check_data_unused(s, s->is_systemd_service && s->data_state.raftd_is_idle, e);
 }
 
-int host_files_stop_idle(struct ctl *ctl, struct host_files *s, struct ctl_error *e)
+int host_files_stop_idle_raftd(struct ctl *ctl, struct host_files *s, struct ctl_error *e)
 {
-    const bool was_running = s->data.is_running;
+    const bool was_running = s->data_state.raftd_runs;
 
-    s->standstill = (struct standstill){.data_dir = s->data_dir,
-                                        .socket = ctl->socket,
-                                        .id = s->id,
-                                        .is_service = s->is_service,
-                                        .stops_idle = s->is_service};
-    int code = standstill_begin(ctl, &s->standstill, e);
-    code = code ? code : node_data_inspect(ctl, s->data_dir, &s->data, e);
-    code = code ? code : check_data(s, false, e);
-    if (code && was_running && !s->data.is_running) {
+    s->stopped_raftd = (struct raftd_stop_guard){.data_dir = s->data_dir,
+                                                 .socket = ctl->socket_path,
+                                                 .node_id = s->node_id,
+                                                 .is_systemd_service = s->is_systemd_service,
+                                                 .may_stop_idle = s->is_systemd_service};
+    int code = standstill_stop_raftd(ctl, &s->stopped_raftd, e);
+    code = code ? code : node_data_inspect(ctl, s->data_dir, &s->data_state, e);
+    code = code ? code : check_data_unused(s, false, e);
+    if (code && was_running && !s->data_state.raftd_runs) {
         return ctl_fail(e, code, "%s" HOST_RAFTD_STOPPED, e->message);
     }
     return code;
@@ -544,14 +553,14 @@ static int check_data_dir(const struct host_files *s, struct ctl_error *e)
         return ctl_fail(e, -RD_EINVALID,
                         "data_dir in [node] is '%s', which depends on the directory in which raftd "
                         "starts. Write the whole path in %s, and repeat the command",
-                        s->data_dir, s->config);
+                        s->data_dir, s->config_path);
     }
-    if (is_in_data_dir(s, s->config)) {
+    if (is_in_data_dir(s, s->config_path)) {
         return ctl_fail(
             e, -RD_EINVALID,
             "%s is in the data directory, %s, which may hold nothing else. Set data_dir "
             "in [node] to another directory",
-            s->config, s->data_dir);
+            s->config_path, s->data_dir);
     }
     if (stat(s->data_dir, &st)) {
         return place_check_writable(s->data_dir, e);
@@ -565,15 +574,15 @@ static int check_data_dir(const struct host_files *s, struct ctl_error *e)
     return 0;
 }
 
-int host_files_plan(struct host_files *s, const struct setup_node *node, struct ctl_error *e)
+int host_files_plan_setup(struct host_files *s, const struct setup_node *node, struct ctl_error *e)
 {
     int code = plan_settings(s, node, e);
 
     for (size_t i = HOST_KEY; code == 0 && i < HOST_FILE_COUNT; i++) {
-        code = place_check_writable(s->files[i], e);
+        code = place_check_writable(s->tls_paths[i], e);
     }
     code = code ? code : check_data_dir(s, e);
-    return code ? code : check_reach(s, e);
+    return code ? code : check_raftd_user_access(s, e);
 }
 
 /* ---- Writing ---- */
@@ -584,54 +593,57 @@ struct file_permissions host_files_key_permissions(const struct data_owner *o)
 {
     struct account group;
 
-    return accounts_group(NULL, o->group, &group) == 0 && strcmp(group.name, o->name) == 0
+    return accounts_find_group(NULL, o->group, &group) == 0 && strcmp(group.name, o->name) == 0
                ? (struct file_permissions){geteuid(), o->group, 0640}
                : (struct file_permissions){o->user, o->group, 0600};
 }
 
-int host_files_write(const struct host_files *s, enum host_file file, const struct buf *bytes,
-                     struct ctl_error *e)
+int host_files_write_tls(const struct host_files *s, enum host_file file, const struct buf *bytes,
+                         struct ctl_error *e)
 {
-    struct place_content content = {.bytes = bytes, .permissions = {geteuid(), getegid(), 0644}};
+    struct file_write_request content = {.bytes = bytes,
+                                         .permissions = {geteuid(), getegid(), 0644}};
 
     if (file == HOST_KEY) {
         content.permissions = host_files_key_permissions(&s->owner);
     }
-    return place_write(s->files[file], &content, e);
+    return place_write_atomic(s->tls_paths[file], &content, e);
 }
 
 /* Creates and locks the configuration's directory, which did not exist when the checks ran. Fails
  * if another command has written to it meanwhile. */
 static int lock_new_dir(struct host_files *s, struct ctl_error *e)
 {
-    int code = place_make_dir(s->dir, (struct file_permissions){geteuid(), getegid(), 0755}, e);
+    int code =
+        place_make_dir(s->config_dir, (struct file_permissions){geteuid(), getegid(), 0755}, e);
 
-    code = code ? code : lock(s, e);
-    if (code == 0 && (access(s->config, F_OK) == 0 || host_files_has(s, HOST_UNFINISHED))) {
+    code = code ? code : lock_config_dir(s, e);
+    if (code == 0 &&
+        (access(s->config_path, F_OK) == 0 || host_files_has_file(s, HOST_UNFINISHED))) {
         return ctl_fail(e, -RD_ENOT_READY,
                         "another raftctl init or join has written to %s meanwhile. Repeat the "
                         "command to see what it has left",
-                        s->dir);
+                        s->config_dir);
     }
     return code;
 }
 
-int host_files_begin(struct host_files *s, const char *command, struct ctl_error *e)
+int host_files_begin_setup(struct host_files *s, const char *command, struct ctl_error *e)
 {
     struct buf text = BUF_INIT;
-    int code = s->lock < 0 ? lock_new_dir(s, e) : 0;
+    int code = s->lock_fd < 0 ? lock_new_dir(s, e) : 0;
 
     buf_printf(&text, "raftctl %s was interrupted. Repeat it.\ncommand=%s\n", command, command);
-    code = code ? code : host_files_write(s, HOST_UNFINISHED, &text, e);
+    code = code ? code : host_files_write_tls(s, HOST_UNFINISHED, &text, e);
     buf_done(&text);
     return code;
 }
 
-bool host_files_was_joining(const struct host_files *s)
+bool host_files_join_interrupted(const struct host_files *s)
 {
     struct buf text = BUF_INIT;
     struct ctl_error ignored;
-    const bool was = host_files_read(s->files[HOST_UNFINISHED], &text, NULL, &ignored) == 0 &&
+    const bool was = host_files_read(s->tls_paths[HOST_UNFINISHED], &text, NULL, &ignored) == 0 &&
                      (strstr(buf_str(&text), "\ncommand=join\n") ||
                       strstr(buf_str(&text), "raftctl join")); /* as 0.7.0 stored it */
 
@@ -642,20 +654,20 @@ bool host_files_was_joining(const struct host_files *s)
 int host_files_write_settings(struct host_files *s, struct ctl_error *e)
 {
     char socket_dir[HOST_PATH_SIZE];
-    int code = access(s->data_dir, F_OK) ? 0 : node_data_discard(s->data_dir, &s->data, e);
+    int code = access(s->data_dir, F_OK) ? 0 : node_data_discard(s->data_dir, &s->data_state, e);
 
     code = code ? code : owner_make_data_dir(&s->owner, s->data_dir, e);
-    dir_of(s->socket, socket_dir, sizeof socket_dir);
-    if (code == 0 && !s->is_service && *socket_dir && access(socket_dir, F_OK)) {
+    copy_directory_part(s->socket, socket_dir, sizeof socket_dir);
+    if (code == 0 && !s->is_systemd_service && *socket_dir && access(socket_dir, F_OK)) {
         code = place_make_dir(socket_dir,
                               (struct file_permissions){s->owner.user, s->owner.group, 0755}, e);
     }
     code = code ? code : plan_write(&s->plan, e);
-    if (code == 0 && s->is_template && s->plan.written.size) {
-        ctl_warn(s->config,
+    if (code == 0 && s->is_config_template && s->plan.changes_text.size) {
+        ctl_warn(s->config_path,
                  "this node needs settings that the file lacked. If a tool writes the "
                  "file, add them to its template: %s",
-                 buf_str(&s->plan.written));
+                 buf_str(&s->plan.changes_text));
     }
     return code;
 }
@@ -667,20 +679,22 @@ int host_files_add_tls(struct host_files *s, const struct invitation *in, struct
     const struct buf *const bytes[] = {
         [HOST_KEY] = &in->key, [HOST_CERT] = &in->cert, [HOST_CA] = &in->ca};
 
-    if (!plan_get(&s->plan, "cluster", "name", TYPED_TEXT).value[0]) {
+    if (!plan_get_current(&s->plan, "cluster", "name", TYPED_TEXT).value[0]) {
         plan_set(&s->plan, "cluster", "name", in->cluster);
     }
-    plan_tls(s);
+    plan_tls_settings(s);
     plan_set(&s->plan, "tls", "optional", "yes");
     int code = plan_check(&s->plan, e);
     for (size_t f = HOST_KEY; code == 0 && f <= HOST_CA; f++) {
-        code = host_files_has(s, (enum host_file)f) ? place_set_aside(s->files[f], ".old", e) : 0;
-        code = code ? code : host_files_write(s, (enum host_file)f, bytes[f], e);
+        code = host_files_has_file(s, (enum host_file)f)
+                   ? place_rename_to_backup(s->tls_paths[f], ".old", e)
+                   : 0;
+        code = code ? code : host_files_write_tls(s, (enum host_file)f, bytes[f], e);
     }
     return code ? code : plan_write(&s->plan, e);
 }
 
-int host_files_end(const struct host_files *s, struct ctl_error *e)
+int host_files_finish_setup(const struct host_files *s, struct ctl_error *e)
 {
-    return place_remove(s->files[HOST_UNFINISHED], e);
+    return place_remove_file(s->tls_paths[HOST_UNFINISHED], e);
 }

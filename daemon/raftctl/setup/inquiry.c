@@ -28,37 +28,38 @@ enum {
 };
 
 struct member_reply {
-    int code;                    /* of the member's refusal; 0: none has come */
+    int error_code;              /* of the member's refusal; 0: none has come */
     char why[2 * PEER_WHY_SIZE]; /* how the last attempt ended; "": the first one is under way */
 };
 
-struct inquiry {
-    const struct invitation *in;
+struct invitation_inquiry {
+    const struct invitation *invitation;
     struct peer_hello hello;
-    struct member_reply members[INVITATION_MEMBERS_MAX];
-    mono_ms began, open_since;
+    struct member_reply replies[INVITATION_MEMBERS_MAX];
+    mono_ms began_at, first_open_reply_at;
 };
 
 /* ---- What the links report ---- */
 
-static struct member_reply *reply_of(struct inquiry *q, raft_id id)
+static struct member_reply *reply_of_member(struct invitation_inquiry *q, raft_id id)
 {
     uint32_t i = 0;
 
-    while (q->in->members[i].id != id) {
-        rd_assert(++i < q->in->members_count);
+    while (q->invitation->members[i].id != id) {
+        rd_assert(++i < q->invitation->members_count);
     }
-    return &q->members[i];
+    return &q->replies[i];
 }
 
-static void on_greeting(void *arg, struct peer_hello *out)
+static void supply_own_hello(void *arg, struct peer_hello *out)
 {
-    *out = ((const struct inquiry *)arg)->hello;
+    *out = ((const struct invitation_inquiry *)arg)->hello;
 }
 
 /* Rejects the hello of a peer that has accepted ours, which only a node that is in no cluster
  * does. */
-static int on_check(void *arg, const struct peer_hello *hello, struct peer_refusal *refusal)
+static int reject_peer_hello(void *arg, const struct peer_hello *hello,
+                             struct peer_refusal *refusal)
 {
     (void)arg;
     (void)hello;
@@ -67,27 +68,27 @@ static int on_check(void *arg, const struct peer_hello *hello, struct peer_refus
     return -RD_EINVALID;
 }
 
-static void on_failed(void *arg, raft_id peer, int code, const char *why,
-                      struct peer_dial_failure signs)
+static void on_dial_failed(void *arg, raft_id peer, int code, const char *why,
+                           struct peer_dial_failure signs)
 {
-    struct member_reply *reply = reply_of(arg, peer);
+    struct member_reply *reply = reply_of_member(arg, peer);
 
     (void)signs;
     (void)code;
     (void)snprintf(reply->why, sizeof reply->why, "%s", why);
 }
 
-static void on_refused(void *arg, raft_id peer, const struct peer_refusal *refusal)
+static void on_hello_refused(void *arg, raft_id peer, const struct peer_refusal *refusal)
 {
-    struct inquiry *q = arg;
+    struct invitation_inquiry *q = arg;
 
-    reply_of(q, peer)->code = refusal->code;
-    if (refusal->code == -RD_ENOT_READY && !q->open_since) {
-        q->open_since = mono_now_ms();
+    reply_of_member(q, peer)->error_code = refusal->code;
+    if (refusal->code == -RD_ENOT_READY && !q->first_open_reply_at) {
+        q->first_open_reply_at = mono_now_ms();
     }
 }
 
-static void on_gone(void *arg, raft_id peer)
+static void ignore_closed_link(void *arg, raft_id peer)
 {
     (void)arg;
     (void)peer;
@@ -95,93 +96,95 @@ static void on_gone(void *arg, raft_id peer)
 
 /* ---- The result ---- */
 
-static uint32_t count_of(const struct inquiry *q, int code)
+static uint32_t count_replies_with_code(const struct invitation_inquiry *q, int code)
 {
     uint32_t count = 0;
 
-    for (uint32_t i = 0; i < q->in->members_count; i++) {
-        count += q->members[i].code == code;
+    for (uint32_t i = 0; i < q->invitation->members_count; i++) {
+        count += q->replies[i].error_code == code;
     }
     return count;
 }
 
-static bool is_withdrawn(const struct inquiry *q)
+static bool is_invitation_withdrawn(const struct invitation_inquiry *q)
 {
-    return count_of(q, -RD_EREMOVED) || count_of(q, -RD_ENOT_FOUND) == q->in->members_count;
+    return count_replies_with_code(q, -RD_EREMOVED) ||
+           count_replies_with_code(q, -RD_ENOT_FOUND) == q->invitation->members_count;
 }
 
-static bool is_decided(const struct inquiry *q, mono_ms now)
+static bool has_enough_replies(const struct invitation_inquiry *q, mono_ms now)
 {
     bool all_tried = true;
 
-    for (uint32_t i = 0; i < q->in->members_count; i++) {
-        all_tried = all_tried && q->members[i].why[0];
+    for (uint32_t i = 0; i < q->invitation->members_count; i++) {
+        all_tried = all_tried && q->replies[i].why[0];
     }
-    if (is_withdrawn(q) || count_of(q, -RD_EALREADY_MEMBER)) {
+    if (is_invitation_withdrawn(q) || count_replies_with_code(q, -RD_EALREADY_MEMBER)) {
         return true;
     }
-    return q->open_since ? all_tried || now >= q->open_since + OTHERS_MS
-                         : all_tried && now >= q->began + RETRY_MS;
+    return q->first_open_reply_at ? all_tried || now >= q->first_open_reply_at + OTHERS_MS
+                                  : all_tried && now >= q->began_at + RETRY_MS;
 }
 
-static int fail_unanswered(const struct inquiry *q, struct ctl_error *e)
+static int fail_unanswered(const struct invitation_inquiry *q, struct ctl_error *e)
 {
     struct buf reasons = BUF_INIT;
 
-    for (uint32_t i = 0; i < q->in->members_count; i++) {
-        buf_printf(&reasons, "%snode %" PRIu32 ": ", i ? "; " : "", q->in->members[i].id);
-        if (q->members[i].why[0]) {
-            buf_put_str(&reasons, q->members[i].why);
+    for (uint32_t i = 0; i < q->invitation->members_count; i++) {
+        buf_printf(&reasons, "%snode %" PRIu32 ": ", i ? "; " : "", q->invitation->members[i].id);
+        if (q->replies[i].why[0]) {
+            buf_put_str(&reasons, q->replies[i].why);
         } else {
-            buf_printf(&reasons, "%s does not answer", q->in->members[i].address);
+            buf_printf(&reasons, "%s does not answer", q->invitation->members[i].address);
         }
     }
     (void)ctl_fail(e, -RD_EUNREACHABLE,
                    "no member of cluster %s confirms the invitation (%s). Check that raftd runs "
                    "there and that no firewall blocks its port, then repeat raftctl join",
-                   q->in->cluster, buf_str(&reasons));
+                   q->invitation->cluster, buf_str(&reasons));
     buf_done(&reasons);
     return e->code;
 }
 
-static int evaluate_replies(const struct inquiry *q, struct ctl_error *e)
+static int evaluate_replies(const struct invitation_inquiry *q, struct ctl_error *e)
 {
-    const struct invitation *in = q->in;
+    const struct invitation *in = q->invitation;
 
-    if (is_withdrawn(q)) {
+    if (is_invitation_withdrawn(q)) {
         return ctl_fail(e, -RD_EREMOVED,
                         "the invitation of %s (node %" PRIu32 ") was withdrawn, or its node was "
                         "removed. Get a new invitation on a member: raftctl invite %s %s",
-                        in->name, in->id, shell_word(in->name).text, shell_word(in->address).text);
+                        in->name, in->id, shell_quote_word(in->name).text,
+                        shell_quote_word(in->address).text);
     }
-    if (count_of(q, -RD_EALREADY_MEMBER)) {
+    if (count_replies_with_code(q, -RD_EALREADY_MEMBER)) {
         return ctl_fail(
             e, -RD_EALREADY_MEMBER,
             "a host has joined with this invitation already, as %s (node %" PRIu32 "). "
             "Another host needs its own invitation from raftctl invite. If %s has lost its "
             "data, get one with: raftctl invite %s %s --replace %s",
-            in->name, in->id, in->name, shell_word(in->name).text, shell_word(in->address).text,
-            shell_word(in->name).text);
+            in->name, in->id, in->name, shell_quote_word(in->name).text,
+            shell_quote_word(in->address).text, shell_quote_word(in->name).text);
     }
-    return q->open_since ? 0 : fail_unanswered(q, e);
+    return q->first_open_reply_at ? 0 : fail_unanswered(q, e);
 }
 
 /* ---- Asking ---- */
 
-static void dial(struct net *net, const struct inquiry *q)
+static void dial_all_members(struct net *net, const struct invitation_inquiry *q)
 {
-    struct node_target targets[INVITATION_MEMBERS_MAX] = {0};
+    struct node_link_target targets[INVITATION_MEMBERS_MAX] = {0};
 
     static_assert(sizeof targets[0].address == UNITS_ADDRESS_SIZE, "an address fits");
-    for (uint32_t i = 0; i < q->in->members_count; i++) {
-        targets[i].id = q->in->members[i].id;
-        memcpy(targets[i].address, q->in->members[i].address, sizeof targets[i].address);
+    for (uint32_t i = 0; i < q->invitation->members_count; i++) {
+        targets[i].id = q->invitation->members[i].id;
+        memcpy(targets[i].address, q->invitation->members[i].address, sizeof targets[i].address);
     }
-    net_set_targets(net, targets, q->in->members_count);
+    net_set_targets(net, targets, q->invitation->members_count);
     net_set_hello(net, &q->hello);
 }
 
-static void on_tick(evutil_socket_t fd, short what, void *arg)
+static void wake_event_loop(evutil_socket_t fd, short what, void *arg)
 {
     (void)fd;
     (void)what;
@@ -189,17 +192,17 @@ static void on_tick(evutil_socket_t fd, short what, void *arg)
 }
 
 static void await_replies(const struct ctl *ctl, struct event_base *base, struct net *net,
-                          const struct inquiry *q)
+                          const struct invitation_inquiry *q)
 {
-    struct event *tick = event_new(base, -1, EV_PERSIST, on_tick, NULL);
+    struct event *tick = event_new(base, -1, EV_PERSIST, wake_event_loop, NULL);
     bool has_reported = false;
 
     rd_assert(tick && event_add(tick, MONO_TIMEVAL(TICK_MS)) == 0);
-    for (mono_ms now = q->began; now < q->began + ctl->timeout_ms && !is_decided(q, now);
-         now = mono_now_ms()) {
-        if (!has_reported && now >= q->began + PROGRESS_MS) {
-            ctl_note(ctl, "waiting for an answer from %s%s ...", q->in->members[0].address,
-                     q->in->members_count > 1 ? " or another member" : "");
+    for (mono_ms now = q->began_at;
+         now < q->began_at + ctl->timeout_ms && !has_enough_replies(q, now); now = mono_now_ms()) {
+        if (!has_reported && now >= q->began_at + PROGRESS_MS) {
+            ctl_note(ctl, "waiting for an answer from %s%s ...", q->invitation->members[0].address,
+                     q->invitation->members_count > 1 ? " or another member" : "");
             has_reported = true;
         }
         (void)event_base_loop(base, net_has_work(net) ? EVLOOP_NONBLOCK : EVLOOP_ONCE);
@@ -208,7 +211,8 @@ static void await_replies(const struct ctl *ctl, struct event_base *base, struct
     event_free(tick);
 }
 
-static void dial_and_wait(const struct ctl *ctl, struct inquiry *q, struct tls_context *tls)
+static void dial_and_wait(const struct ctl *ctl, struct invitation_inquiry *q,
+                          struct tls_context *tls)
 {
     const struct net_config config = {.only_dials = true,
                                       .backoff_max_ms = REDIAL_MS,
@@ -217,16 +221,16 @@ static void dial_and_wait(const struct ctl *ctl, struct inquiry *q, struct tls_c
                                       .tls = tls};
     /* The other callbacks are called only after an accepted hello. */
     const struct net_ops ops = {.arg = q,
-                                .greeting = on_greeting,
-                                .check = on_check,
-                                .failed = on_failed,
-                                .gone = on_gone,
-                                .refused = on_refused};
+                                .get_own_hello = supply_own_hello,
+                                .check_hello = reject_peer_hello,
+                                .on_dial_failed = on_dial_failed,
+                                .on_peer_gone = ignore_closed_link,
+                                .on_refused_by_peer = on_hello_refused};
     struct event_base *base = event_base_new();
     struct net *net = NULL;
 
     rd_assert(base && net_open(base, &config, &ops, &net) == 0);
-    dial(net, q);
+    dial_all_members(net, q);
     await_replies(ctl, base, net, q);
     net_close(net);
     event_base_free(base);
@@ -248,9 +252,9 @@ static void fill_hello(const struct invitation *in, struct peer_hello *hello)
 int inquiry_check_invitation(const struct ctl *ctl, const struct invitation *in,
                              struct ctl_error *e)
 {
-    const struct pem_node node = {&in->cert, &in->key, &in->ca, in->cluster, in->id};
-    struct tls_context *tls = pem_context(&node, e);
-    struct inquiry q = {.in = in, .began = mono_now_ms()};
+    const struct node_tls_files node = {&in->cert, &in->key, &in->ca, in->cluster, in->id};
+    struct tls_context *tls = pem_make_tls_context(&node, e);
+    struct invitation_inquiry q = {.invitation = in, .began_at = mono_now_ms()};
     struct sigaction before;
 
     if (!tls) {

@@ -43,15 +43,16 @@ bool invitation_is_plain_name(const char *name)
         return false;
     }
     for (size_t at = 0, step = 0; at < size; last = at, at += step) {
-        step = utf8_sequence(bytes + at, size - at);
+        step = utf8_sequence_length(bytes + at, size - at);
         if (step == 0 || utf8_is_control(utf8_decode(bytes + at, step))) {
             return false;
         }
     }
-    return !typed_blank_size(name) && !typed_blank_size(name + last) && !typed_same(name, "");
+    return !typed_blank_size(name) && !typed_blank_size(name + last) &&
+           !typed_values_equal(name, "");
 }
 
-int invitation_check_cluster(const char *name, struct ctl_error *e)
+int invitation_check_cluster_name(const char *name, struct ctl_error *e)
 {
     if (invitation_is_plain_name(name)) {
         return 0;
@@ -62,7 +63,7 @@ int invitation_check_cluster(const char *name, struct ctl_error *e)
                     name, INVITATION_NAME_SIZE - 1);
 }
 
-uint32_t invitation_random_id(void)
+uint32_t invitation_random_node_id(void)
 {
     uint32_t number;
 
@@ -88,7 +89,7 @@ static bool is_address(const char *text)
 
 /* Returns a description of the invitation's first invalid field, or NULL if all fields are
  * valid. */
-static const char *wrong_field(const struct invitation *in)
+static const char *first_invalid_field(const struct invitation *in)
 {
     if (!invitation_is_plain_name(in->cluster)) {
         return "name of the cluster";
@@ -114,8 +115,8 @@ static const char *wrong_field(const struct invitation *in)
 
 static int check_invitation(const struct invitation *in, struct ctl_error *e)
 {
-    const struct pem_node node = {&in->cert, &in->key, &in->ca, in->cluster, in->id};
-    const char *field = wrong_field(in);
+    const struct node_tls_files node = {&in->cert, &in->key, &in->ca, in->cluster, in->id};
+    const char *field = first_invalid_field(in);
 
     if (field) {
         return ctl_fail(e, -RD_EINVALID,
@@ -123,7 +124,7 @@ static int check_invitation(const struct invitation *in, struct ctl_error *e)
                         "or control characters, and an address is HOST:PORT",
                         field);
     }
-    if (!pem_is_usable(&node, e)) {
+    if (!pem_node_is_usable(&node, e)) {
         return ctl_fail(e, e->code, "the certificate in the invitation cannot be used: %s. " AGAIN,
                         e->message);
     }
@@ -132,7 +133,7 @@ static int check_invitation(const struct invitation *in, struct ctl_error *e)
 
 /* ---- Encoding ---- */
 
-static void put_sized(struct buf *out, const void *data, size_t size)
+static void put_length_prefixed(struct buf *out, const void *data, size_t size)
 {
     buf_put_u16(out, (uint16_t)size); /* a longer field makes the line too long anyway */
     buf_put(out, data, size);
@@ -140,19 +141,19 @@ static void put_sized(struct buf *out, const void *data, size_t size)
 
 static void put_text(struct buf *out, const char *text)
 {
-    put_sized(out, text, strlen(text));
+    put_length_prefixed(out, text, strlen(text));
 }
 
 static void put_der(struct buf *out, unsigned char *der, int size)
 {
     rd_assert(size > 0);
-    put_sized(out, der, (size_t)size);
+    put_length_prefixed(out, der, (size_t)size);
     OPENSSL_clear_free(der, (size_t)size);
 }
 
 static void put_certificates(struct buf *out, const struct buf *text)
 {
-    STACK_OF(X509) *all = pem_certificates(text);
+    STACK_OF(X509) *all = pem_parse_certs(text);
 
     buf_put_u16(out, (uint16_t)sk_X509_num(all));
     for (int i = 0; i < sk_X509_num(all); i++) {
@@ -165,7 +166,7 @@ static void put_certificates(struct buf *out, const struct buf *text)
 
 static void put_key(struct buf *out, const struct buf *text)
 {
-    EVP_PKEY *key = pem_key(text, NULL);
+    EVP_PKEY *key = pem_parse_key(text, NULL);
     unsigned char *der = NULL;
     int size = i2d_PrivateKey(key, &der);
 
@@ -193,7 +194,7 @@ static void put_fields(const struct invitation *in, struct buf *out)
     put_key(out, &in->key);
 }
 
-static void put_line(struct buf *bytes, struct buf *line)
+static void encode_as_text_line(struct buf *bytes, struct buf *line)
 {
     while ((bytes->size + sizeof(uint32_t)) % 3) {
         buf_put_u8(bytes, 0);
@@ -232,7 +233,7 @@ int invitation_encode(const struct invitation *in, struct buf *line, struct ctl_
                         "CAs of this cluster in [tls] ca",
                         bytes.size, BYTES_MAX);
     } else {
-        put_line(&bytes, line);
+        encode_as_text_line(&bytes, line);
     }
     secret_done(&bytes);
     return code;
@@ -243,81 +244,83 @@ int invitation_encode(const struct invitation *in, struct buf *line, struct ctl_
 enum invitation_scan_status { WHOLE, EMPTY, FOREIGN, CUT, ALTERED, SEVERAL };
 
 struct invitation_scanner {
-    const char *at, *end;
+    const char *position, *end;
     uint32_t version;
-    struct buf digits; /* secret */
-    size_t wanted;     /* the expected number of digits; 0: not known yet */
+    struct buf base64_text; /* secret */
+    size_t expected_length; /* the expected number of digits; 0: not known yet */
 };
 
-static struct invitation_scanner scan_over(const char *text, size_t size)
+static struct invitation_scanner make_scanner(const char *text, size_t size)
 {
     text = size ? text : "";
-    return (struct invitation_scanner){.at = text, .end = text + size};
+    return (struct invitation_scanner){.position = text, .end = text + size};
 }
 
-static bool is_digit(char c)
+static bool is_base64_char(char c)
 {
     return isalnum((unsigned char)c) || c == '-' || c == '_';
 }
 
 /* Returns true for a character that terminals, shells and mail programs may add to an invitation:
  * blanks, line breaks, quotes, and any byte beyond ASCII. */
-static bool is_filler(char c)
+static bool is_ignorable_char(char c)
 {
     return (c & 0x80) || isspace((unsigned char)c) || (c && strchr("\"'`>\\", c));
 }
 
 static const char *find_prefix(const struct invitation_scanner *s)
 {
-    return s->at < s->end ? memmem(s->at, (size_t)(s->end - s->at), PREFIX, strlen(PREFIX)) : NULL;
+    return s->position < s->end
+               ? memmem(s->position, (size_t)(s->end - s->position), PREFIX, strlen(PREFIX))
+               : NULL;
 }
 
 static enum invitation_scan_status scan_without_prefix(struct invitation_scanner *s)
 {
-    while (s->at < s->end && is_filler(*s->at)) {
-        s->at++;
+    while (s->position < s->end && is_ignorable_char(*s->position)) {
+        s->position++;
     }
-    while (s->at < s->end && is_filler(s->end[-1])) {
+    while (s->position < s->end && is_ignorable_char(s->end[-1])) {
         s->end--;
     }
-    const size_t size = (size_t)(s->end - s->at);
+    const size_t size = (size_t)(s->end - s->position);
     if (size == 0) {
         return EMPTY;
     }
-    return size < strlen(PREFIX) && memcmp(s->at, PREFIX, size) == 0 ? CUT : FOREIGN;
+    return size < strlen(PREFIX) && memcmp(s->position, PREFIX, size) == 0 ? CUT : FOREIGN;
 }
 
 /* Returns the next base64 digit, skipping filler. Returns 0 at the end of the text, and -1 at any
  * other character. */
-static int next_digit(struct invitation_scanner *s)
+static int next_base64_char(struct invitation_scanner *s)
 {
-    while (s->at < s->end && is_filler(*s->at)) {
-        s->at++;
+    while (s->position < s->end && is_ignorable_char(*s->position)) {
+        s->position++;
     }
-    if (s->at == s->end) {
+    if (s->position == s->end) {
         return 0;
     }
-    return is_digit(*s->at) ? *s->at++ : -1;
+    return is_base64_char(*s->position) ? *s->position++ : -1;
 }
 
 static enum invitation_scan_status scan_version(struct invitation_scanner *s)
 {
-    int c = next_digit(s);
+    int c = next_base64_char(s);
 
-    for (; c >= '0' && c <= '9' && s->version < 1000; c = next_digit(s)) {
+    for (; c >= '0' && c <= '9' && s->version < 1000; c = next_base64_char(s)) {
         s->version = 10 * s->version + (uint32_t)(c - '0');
     }
     return c == '_' ? WHOLE : c == 0 ? CUT : ALTERED;
 }
 
-static enum invitation_scan_status scan_digits(struct invitation_scanner *s, size_t count)
+static enum invitation_scan_status collect_base64_chars(struct invitation_scanner *s, size_t count)
 {
-    while (s->digits.size < count) {
-        int c = next_digit(s);
+    while (s->base64_text.size < count) {
+        int c = next_base64_char(s);
         if (c <= 0) {
             return c == 0 ? CUT : ALTERED;
         }
-        buf_put_u8(&s->digits, (uint8_t)c);
+        buf_put_u8(&s->base64_text, (uint8_t)c);
     }
     return WHOLE;
 }
@@ -326,49 +329,50 @@ static enum invitation_scan_status scan_length(struct invitation_scanner *s)
 {
     uint8_t head[HEAD_DIGITS];
     size_t size = 0;
-    enum invitation_scan_status found = scan_digits(s, HEAD_DIGITS);
+    enum invitation_scan_status found = collect_base64_chars(s, HEAD_DIGITS);
 
     if (found != WHOLE) {
         return found;
     }
-    rd_assert(base64_decode_to((const char *)s->digits.data, HEAD_DIGITS, head, &size));
+    rd_assert(base64_decode_to_array((const char *)s->base64_text.data, HEAD_DIGITS, head, &size));
     struct cursor c = cursor_over(head, size);
     const uint16_t groups = cursor_u16(&c);
-    s->wanted = 4 * (size_t)groups;
-    return (cursor_u16(&c) ^ groups) == UINT16_MAX && s->wanted > HEAD_DIGITS ? WHOLE : ALTERED;
+    s->expected_length = 4 * (size_t)groups;
+    return (cursor_u16(&c) ^ groups) == UINT16_MAX && s->expected_length > HEAD_DIGITS ? WHOLE
+                                                                                       : ALTERED;
 }
 
 /* Finds the invitation in a text, collects its base64 digits, and returns whether it is complete.
  * Text before and after the invitation is skipped. */
-static enum invitation_scan_status scan(struct invitation_scanner *s)
+static enum invitation_scan_status scan_for_invitation(struct invitation_scanner *s)
 {
     const char *prefix = find_prefix(s);
 
     if (!prefix) {
         return scan_without_prefix(s);
     }
-    s->at = prefix + strlen(PREFIX);
+    s->position = prefix + strlen(PREFIX);
     if (find_prefix(s)) {
         return SEVERAL;
     }
-    secret_reserve(&s->digits);
+    secret_reserve(&s->base64_text);
     enum invitation_scan_status found = scan_version(s);
     found = found == WHOLE ? scan_length(s) : found;
-    found = found == WHOLE ? scan_digits(s, s->wanted) : found;
-    return found == WHOLE && s->at < s->end && is_digit(*s->at) ? ALTERED : found;
+    found = found == WHOLE ? collect_base64_chars(s, s->expected_length) : found;
+    return found == WHOLE && s->position < s->end && is_base64_char(*s->position) ? ALTERED : found;
 }
 
 bool invitation_is_partial(const char *text, size_t size)
 {
-    struct invitation_scanner s = scan_over(text, size);
-    enum invitation_scan_status found = scan(&s);
+    struct invitation_scanner s = make_scanner(text, size);
+    enum invitation_scan_status found = scan_for_invitation(&s);
 
-    secret_done(&s.digits);
+    secret_done(&s.base64_text);
     return found == CUT;
 }
 
-static int refuse(enum invitation_scan_status found, const struct invitation_scanner *s,
-                  struct ctl_error *e)
+static int fail_with_scan_status(enum invitation_scan_status found,
+                                 const struct invitation_scanner *s, struct ctl_error *e)
 {
     static const char *const messages[] = {
         [EMPTY] =
@@ -381,10 +385,11 @@ static int refuse(enum invitation_scan_status found, const struct invitation_sca
         [SEVERAL] = "the input contains several invitations. Give only the one for this host",
     };
 
-    if (found == CUT && s->wanted) {
+    if (found == CUT && s->expected_length) {
         return ctl_fail(e, -RD_EINVALID,
                         "the invitation was cut: %zu of its characters %s missing. " AGAIN,
-                        s->wanted - s->digits.size, s->wanted - s->digits.size == 1 ? "is" : "are");
+                        s->expected_length - s->base64_text.size,
+                        s->expected_length - s->base64_text.size == 1 ? "is" : "are");
     }
     return ctl_fail(e, -RD_EINVALID, "%s", messages[found]);
 }
@@ -392,13 +397,13 @@ static int refuse(enum invitation_scan_status found, const struct invitation_sca
 /* Adds any problem with the text's character encoding to the error, because it may be why the
  * prefix was not found. The encoding does not matter otherwise, because an invitation is ASCII and
  * has a checksum. */
-static void explain_encoding(const char *text, size_t size, struct ctl_error *e)
+static void append_encoding_error(const char *text, size_t size, struct ctl_error *e)
 {
     struct buf copy = BUF_INIT;
     uint64_t line;
 
     buf_put(&copy, text, size);
-    const char *error = text_check(&copy, &line);
+    const char *error = text_check_encoding(&copy, &line);
     if (error) {
         (void)ctl_fail(e, e->code, "%s. Line %" PRIu64 ": %s", e->message, line, error);
     }
@@ -407,26 +412,26 @@ static void explain_encoding(const char *text, size_t size, struct ctl_error *e)
 
 /* ---- Decoding ---- */
 
-static void take_text(struct cursor *c, char *text, size_t text_size)
+static void decode_text_field(struct cursor *c, char *text, size_t text_size)
 {
     const size_t size = cursor_u16(c);
     const uint8_t *bytes = cursor_bytes(c, size);
 
-    c->bad = c->bad || size >= text_size || memchr(bytes, 0, size);
-    if (!c->bad) {
+    c->has_overrun = c->has_overrun || size >= text_size || memchr(bytes, 0, size);
+    if (!c->has_overrun) {
         memcpy(text, bytes, size);
         text[size] = 0;
     }
 }
 
-static void take_certificates(struct cursor *c, struct buf *out)
+static void decode_certificates(struct cursor *c, struct buf *out)
 {
-    for (uint32_t left = cursor_u16(c); left > 0 && !c->bad; left--) {
+    for (uint32_t left = cursor_u16(c); left > 0 && !c->has_overrun; left--) {
         const long size = cursor_u16(c);
         const uint8_t *der = cursor_bytes(c, (size_t)size);
-        X509 *cert = c->bad ? NULL : d2i_X509(NULL, &der, size);
-        c->bad = !cert || i2d_X509(cert, NULL) <= 0;
-        if (!c->bad) {
+        X509 *cert = c->has_overrun ? NULL : d2i_X509(NULL, &der, size);
+        c->has_overrun = !cert || i2d_X509(cert, NULL) <= 0;
+        if (!c->has_overrun) {
             pem_put_certificate(cert, out);
         }
         X509_free(cert);
@@ -442,27 +447,27 @@ static bool is_valid_key(EVP_PKEY *key)
     return is_valid;
 }
 
-static void take_key(struct cursor *c, struct buf *out)
+static void decode_private_key(struct cursor *c, struct buf *out)
 {
     const long size = cursor_u16(c);
     const uint8_t *der = cursor_bytes(c, (size_t)size);
-    EVP_PKEY *key = c->bad ? NULL : d2i_PrivateKey(EVP_PKEY_EC, NULL, &der, size);
+    EVP_PKEY *key = c->has_overrun ? NULL : d2i_PrivateKey(EVP_PKEY_EC, NULL, &der, size);
 
-    c->bad = !key || !is_valid_key(key);
-    if (!c->bad) {
+    c->has_overrun = !key || !is_valid_key(key);
+    if (!c->has_overrun) {
         pem_put_key(key, out);
     }
     EVP_PKEY_free(key);
 }
 
-static bool take_fields(struct cursor *c, struct invitation *in)
+static bool decode_fields(struct cursor *c, struct invitation *in)
 {
     const uint8_t kind = cursor_u8(c);
 
-    take_text(c, in->cluster, sizeof in->cluster);
+    decode_text_field(c, in->cluster, sizeof in->cluster);
     in->id = cursor_u32(c);
-    take_text(c, in->name, sizeof in->name);
-    take_text(c, in->address, sizeof in->address);
+    decode_text_field(c, in->name, sizeof in->name);
+    decode_text_field(c, in->address, sizeof in->address);
     const uint32_t count = cursor_u8(c);
     if (kind >= INVITATION_KINDS || count > INVITATION_MEMBERS_MAX) {
         return false;
@@ -471,27 +476,27 @@ static bool take_fields(struct cursor *c, struct invitation *in)
     for (; in->members_count < count; in->members_count++) {
         struct invitation_member *member = &in->members[in->members_count];
         member->id = cursor_u32(c);
-        take_text(c, member->address, sizeof member->address);
+        decode_text_field(c, member->address, sizeof member->address);
     }
     in->election_timeout_ms = cursor_u64(c);
     in->heartbeat_ms = cursor_u64(c);
     in->state_max_bytes = cursor_u64(c);
-    take_certificates(c, &in->ca);
-    take_certificates(c, &in->cert);
-    take_key(c, &in->key);
+    decode_certificates(c, &in->ca);
+    decode_certificates(c, &in->cert);
+    decode_private_key(c, &in->key);
     ERR_clear_error();
-    return !c->bad && c->left < 3;
+    return !c->has_overrun && c->left < 3;
 }
 
-static int take_bytes(const struct invitation_scanner *s, const struct buf *bytes,
-                      struct invitation *out, struct ctl_error *e)
+static int verify_and_decode(const struct invitation_scanner *s, const struct buf *bytes,
+                             struct invitation *out, struct ctl_error *e)
 {
     const size_t size = bytes->size - sizeof(uint32_t);
     struct cursor sum = cursor_over(bytes->data + size, sizeof(uint32_t));
     struct cursor fields = cursor_over(bytes->data, size);
 
     if (cursor_u32(&sum) != crc32c(s->version, bytes->data, size)) {
-        return refuse(ALTERED, s, e);
+        return fail_with_scan_status(ALTERED, s, e);
     }
     if (s->version > VERSION) {
         return ctl_fail(e, -RD_EINVALID,
@@ -501,7 +506,7 @@ static int take_bytes(const struct invitation_scanner *s, const struct buf *byte
                         s->version, VERSION);
     }
     (void)cursor_u32(&fields); /* the length */
-    if (s->version < VERSION || !take_fields(&fields, out)) {
+    if (s->version < VERSION || !decode_fields(&fields, out)) {
         return ctl_fail(e, -RD_EINVALID,
                         "the invitation was altered: its fields cannot be read. " AGAIN);
     }
@@ -510,21 +515,21 @@ static int take_bytes(const struct invitation_scanner *s, const struct buf *byte
 
 int invitation_decode(const char *text, size_t size, struct invitation *out, struct ctl_error *e)
 {
-    struct invitation_scanner s = scan_over(text, size);
+    struct invitation_scanner s = make_scanner(text, size);
     struct buf bytes = BUF_INIT;
 
     *out = (struct invitation){0};
-    enum invitation_scan_status found = scan(&s);
-    int code = found == WHOLE ? 0 : refuse(found, &s, e);
+    enum invitation_scan_status found = scan_for_invitation(&s);
+    int code = found == WHOLE ? 0 : fail_with_scan_status(found, &s, e);
     if (found == FOREIGN) {
-        explain_encoding(text, size, e);
+        append_encoding_error(text, size, e);
     }
     if (code == 0) {
         secret_reserve(&bytes);
-        rd_assert(base64_decode((const char *)s.digits.data, s.digits.size, &bytes));
-        code = take_bytes(&s, &bytes, out, e);
+        rd_assert(base64_decode((const char *)s.base64_text.data, s.base64_text.size, &bytes));
+        code = verify_and_decode(&s, &bytes, out, e);
     }
     secret_done(&bytes);
-    secret_done(&s.digits);
+    secret_done(&s.base64_text);
     return code;
 }

@@ -46,11 +46,11 @@ struct invitation {
 bool invitation_is_plain_name(const char *name);
 /* Fails with a usage error if the cluster name of --name does not pass
  * invitation_is_plain_name(). */
-int invitation_check_cluster(const char *name, struct ctl_error *e);
+int invitation_check_cluster_name(const char *name, struct ctl_error *e);
 
 /* Returns a random node id of six digits. It is random so that the id of a withdrawn invitation is
  * not reused, and short enough to type. */
-uint32_t invitation_random_id(void);
+uint32_t invitation_random_node_id(void);
 
 /* Appends the invitation as one line of text, without a line break. Returns 0, or -RD_EINVALID if
  * invitation_decode() would refuse it. */

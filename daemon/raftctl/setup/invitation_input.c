@@ -44,7 +44,7 @@ static int read_byte(struct buf *text)
 
 /* ---- A terminal ---- */
 
-static void restore_and_end(int number)
+static void restore_terminal_and_exit(int number)
 {
     (void)tcsetattr(STDIN_FILENO, TCSAFLUSH, &saved);
     (void)!write(STDERR_FILENO, "\n", 1);
@@ -52,7 +52,7 @@ static void restore_and_end(int number)
     _exit(128 + number); /* the first process of a container ignores the signal */
 }
 
-static bool has_more(struct buf *text)
+static bool wait_for_more_input(struct buf *text)
 {
     const bool is_partial = invitation_is_partial(buf_str(text), text->size);
 
@@ -62,7 +62,7 @@ static bool has_more(struct buf *text)
 
 /* Reads a line from the terminal, and handles the erase, kill and EOF keys. The terminal's own line
  * editing is off, because it cuts a line after 4,095 bytes. */
-static int read_typed(struct buf *text)
+static int read_typed_line(struct buf *text)
 {
     int code;
 
@@ -77,16 +77,16 @@ static int read_typed(struct buf *text)
             text->size = 0;
         } else if (byte == saved.c_cc[VERASE]) {
             text->size -= text->size > 1 ? 2 : 1;
-        } else if ((byte == '\n' || byte == '\r') && !has_more(text)) {
+        } else if ((byte == '\n' || byte == '\r') && !wait_for_more_input(text)) {
             return 0;
         }
     }
     return code;
 }
 
-static int read_terminal(struct buf *text)
+static int read_terminal_without_echo(struct buf *text)
 {
-    const struct sigaction restore = {.sa_handler = restore_and_end,
+    const struct sigaction restore = {.sa_handler = restore_terminal_and_exit,
                                       .sa_flags = (int)(SA_RESETHAND | SA_NODEFER)};
     struct sigaction before[ENDINGS];
     struct termios silent = saved;
@@ -102,7 +102,7 @@ static int read_terminal(struct buf *text)
     if (code == 0) {
         (void)fputs("Paste the invitation from raftctl invite, and press Enter (it is not shown): ",
                     stderr);
-        code = read_typed(text);
+        code = read_typed_line(text);
         (void)tcsetattr(STDIN_FILENO, TCSAFLUSH, &saved);
         (void)fputc('\n', stderr);
     }
@@ -114,7 +114,7 @@ static int read_terminal(struct buf *text)
 
 /* ---- A pipe or a file ---- */
 
-static bool is_whole(struct buf *text)
+static bool is_complete_invitation(struct buf *text)
 {
     struct invitation in = {0};
     struct ctl_error ignored;
@@ -133,7 +133,7 @@ static int read_stream(struct buf *text)
     while ((code = read_byte(text)) > 0) {
         if (text->data[text->size - 1] == '\n' &&
             poll(&(struct pollfd){.fd = STDIN_FILENO, .events = POLLIN}, 1, 0) == 0 &&
-            is_whole(text)) {
+            is_complete_invitation(text)) {
             return 0;
         }
     }
@@ -146,7 +146,7 @@ int invitation_input_read(struct invitation *out, struct ctl_error *e)
     struct buf text = BUF_INIT;
 
     secret_reserve(&text);
-    int code = is_terminal ? read_terminal(&text) : read_stream(&text);
+    int code = is_terminal ? read_terminal_without_echo(&text) : read_stream(&text);
     if (code) {
         code =
             ctl_fail(e, -RD_EINVALID,

@@ -19,52 +19,54 @@
 
 #define ASIDE ".old"
 
-struct join {
+struct join_command {
     struct ctl *ctl;
-    const struct invitation *in;
+    const struct invitation *invitation;
     bool force;
-    bool is_unanswered; /* no member has answered */
-    struct host_files *host;
+    bool no_member_answered; /* no member has answered */
+    struct host_files *files;
     struct setup_node node;
-    struct buf cert, ca; /* the host's present files; empty if missing */
+    struct buf current_cert, current_ca; /* the host's present files; empty if missing */
 };
 
 /* ---- What the host has ---- */
 
 /* Returns the node id in the host's present certificate if that belongs to the invitation's
  * cluster, and otherwise 0. */
-static uint32_t certified_id(const struct join *j)
+static uint32_t node_id_in_current_cert(const struct join_command *j)
 {
-    return certificate_is_signed_by(&j->cert, &j->in->ca)
-               ? certificate_node(&j->cert, j->in->cluster)
+    return certificate_is_signed_by(&j->current_cert, &j->invitation->ca)
+               ? certificate_node_id(&j->current_cert, j->invitation->cluster)
                : 0;
 }
 
 /* Returns true if the host is already set up as the invited node, from this or another invitation
  * for the same member. */
-static bool is_prepared(const struct join *j)
+static bool is_set_up_as_invitee(const struct join_command *j)
 {
-    const struct host_files *s = j->host;
+    const struct host_files *s = j->files;
 
-    return s->has_tls && s->id == j->in->id && certified_id(j) == s->id &&
-           (s->data.id == 0 || s->data.id == s->id) &&
-           units_same_address(plan_get(&s->plan, "node", "advertise", TYPED_WORD).value,
-                              j->in->address);
+    return s->has_tls && s->node_id == j->invitation->id &&
+           node_id_in_current_cert(j) == s->node_id &&
+           (s->data_state.id == 0 || s->data_state.id == s->node_id) &&
+           units_same_address(plan_get_current(&s->plan, "node", "advertise", TYPED_WORD).value,
+                              j->invitation->address);
 }
 
 /* Returns true if the host's TLS files are usable and equivalent to those of the invitation. Each
  * invitation has a new key, but the host's own key serves as well if all else is the same. */
-static bool has_equal_files(const struct join *j)
+static bool has_equivalent_tls_files(const struct join_command *j)
 {
     struct buf key = BUF_INIT, text = BUF_INIT;
-    const struct pem_node own = {&j->cert, &key, &j->ca, j->in->cluster, j->in->id};
+    const struct node_tls_files own = {&j->current_cert, &key, &j->current_ca,
+                                       j->invitation->cluster, j->invitation->id};
     struct ctl_error ignored;
-    const bool has = host_files_read(j->host->files[HOST_KEY], &key, NULL, &ignored) == 0 &&
-                     pem_is_usable(&own, &ignored) &&
-                     host_files_has_bytes(j->host->files[HOST_CA], &j->in->ca) &&
-                     certificate_check_time(&j->cert, &ignored) == 0 &&
-                     !certificate_lost_hosts(&j->cert, &j->in->cert, &text) &&
-                     !certificate_lost_hosts(&j->in->cert, &j->cert, &text);
+    const bool has = host_files_read(j->files->tls_paths[HOST_KEY], &key, NULL, &ignored) == 0 &&
+                     pem_node_is_usable(&own, &ignored) &&
+                     host_files_content_equals(j->files->tls_paths[HOST_CA], &j->invitation->ca) &&
+                     certificate_check_time(&j->current_cert, &ignored) == 0 &&
+                     !certificate_lost_hosts(&j->current_cert, &j->invitation->cert, &text) &&
+                     !certificate_lost_hosts(&j->invitation->cert, &j->current_cert, &text);
 
     secret_done(&key);
     buf_done(&text);
@@ -73,30 +75,30 @@ static bool has_equal_files(const struct join *j)
 
 /* Returns true if the host is prepared for the invitation and nothing has to be written. An
  * invitation that differs replaces the files, unless raftd already uses them. */
-static bool is_up_to_date(const struct join *j)
+static bool is_up_to_date(const struct join_command *j)
 {
-    const struct host_files *s = j->host;
+    const struct host_files *s = j->files;
 
-    return (s->data.kind == DATA_NONE || s->data.kind == DATA_UNUSED) && !s->is_unfinished &&
-           is_prepared(j) &&
-           (s->data.is_running || has_equal_files(j) ||
-            (host_files_has_bytes(j->host->files[HOST_CERT], &j->in->cert) &&
-             host_files_has_bytes(j->host->files[HOST_KEY], &j->in->key)));
+    return (s->data_state.kind == DATA_NONE || s->data_state.kind == DATA_UNUSED) &&
+           !s->was_interrupted && is_set_up_as_invitee(j) &&
+           (s->data_state.raftd_runs || has_equivalent_tls_files(j) ||
+            (host_files_content_equals(j->files->tls_paths[HOST_CERT], &j->invitation->cert) &&
+             host_files_content_equals(j->files->tls_paths[HOST_KEY], &j->invitation->key)));
 }
 
 /* Fails if the host has joined, but its certificate lacks a host name of the invitation. Only a
  * renewal changes the certificate of a member. */
-static int check_joined(const struct join *j, struct ctl_error *e)
+static int check_cert_covers_hosts(const struct join_command *j, struct ctl_error *e)
 {
     struct buf hosts = BUF_INIT;
     int code = 0;
 
-    if (certificate_lost_hosts(&j->in->cert, &j->cert, &hosts)) {
+    if (certificate_lost_hosts(&j->invitation->cert, &j->current_cert, &hosts)) {
         code = ctl_fail(e, -RD_EALREADY_MEMBER,
                         "this host has joined already, but its certificate is not valid for %s. "
                         "Get an invitation with: raftctl invite %s --renew --host %s",
-                        buf_str(&hosts), shell_word(j->in->name).text,
-                        shell_word(buf_str(&hosts)).text);
+                        buf_str(&hosts), shell_quote_word(j->invitation->name).text,
+                        shell_quote_word(buf_str(&hosts)).text);
     }
     buf_done(&hosts);
     return code;
@@ -108,78 +110,82 @@ static int check_joined(const struct join *j, struct ctl_error *e)
  * which gives out the name or the address only after it has removed this node. */
 static void put_reset_advice(const struct host_files *s, bool is_same, struct buf *out)
 {
-    if (is_same && s->data.other_voters) {
-        next_step_put_reset(s,
-                            ". If it is this one, the invitation may have replaced this node. If "
-                            "raftctl status on the other members no longer lists its id, ",
-                            out);
-    } else if (s->data.other_voters) {
+    if (is_same && s->data_state.other_voters) {
+        next_step_put_reset_command(
+            s,
+            ". If it is this one, the invitation may have replaced this node. If "
+            "raftctl status on the other members no longer lists its id, ",
+            out);
+    } else if (s->data_state.other_voters) {
         buf_printf(out,
                    ". If it is this one, keep its data: its cluster has another voter. "
                    "If the inviting host was a member, there are two clusters now: see "
                    "man raftd-recovery. To move this host, first remove it from its cluster "
                    "(raftctl remove-server %" PRIu32 "), and then run raftctl reset",
-                   s->data.id);
+                   s->data_state.id);
     } else {
-        next_step_put_reset(s, ". If it is this one, and its cluster no longer needs this node, ",
-                            out);
+        next_step_put_reset_command(
+            s, ". If it is this one, and its cluster no longer needs this node, ", out);
     }
 }
 
-static int check_data(const struct join *j, struct ctl_error *e)
+static int check_data_unused(const struct join_command *j, struct ctl_error *e)
 {
-    const struct host_files *s = j->host;
-    const struct setting cluster = plan_get(&s->plan, "cluster", "name", TYPED_TEXT);
+    const struct host_files *s = j->files;
+    const struct setting cluster = plan_get_current(&s->plan, "cluster", "name", TYPED_TEXT);
     struct buf reset = BUF_INIT;
 
-    if (s->data.kind != DATA_MEMBER && (s->data.kind != DATA_FOUNDED || s->is_unfinished)) {
-        return host_files_check_data(s, e);
+    if (s->data_state.kind != DATA_MEMBER &&
+        (s->data_state.kind != DATA_FOUNDED || s->was_interrupted)) {
+        return host_files_check_data_unused(s, e);
     }
-    const bool is_same = certified_id(j) != 0;
+    const bool is_same = node_id_in_current_cert(j) != 0;
     /* An invitation for another host is no reason to delete anything here. */
-    if (units_same_address(plan_get(&s->plan, "node", "advertise", TYPED_WORD).value,
-                           j->in->address) ||
-        strcmp(plan_get(&s->plan, "node", "name", TYPED_TEXT).value, j->in->name) == 0) {
+    if (units_same_address(plan_get_current(&s->plan, "node", "advertise", TYPED_WORD).value,
+                           j->invitation->address) ||
+        strcmp(plan_get_current(&s->plan, "node", "name", TYPED_TEXT).value, j->invitation->name) ==
+            0) {
         put_reset_advice(s, is_same, &reset);
     }
     int code = ctl_fail(e, is_same ? -RD_EALREADY_MEMBER : -RD_EWRONG_CLUSTER,
                         "this host is node %" PRIu32
                         " of %s cluster (%s), and the invitation is for %s at "
                         "%s in the cluster %s. Run join on that host%s",
-                        s->data.id, is_same ? "the same" : "another",
-                        cluster.value[0] ? cluster.value : "without a name", j->in->name,
-                        j->in->address, j->in->cluster, buf_str(&reset));
+                        s->data_state.id, is_same ? "the same" : "another",
+                        cluster.value[0] ? cluster.value : "without a name", j->invitation->name,
+                        j->invitation->address, j->invitation->cluster, buf_str(&reset));
     buf_done(&reset);
     return code;
 }
 
 static bool was_reset(const struct host_files *s)
 {
-    return s->data.kind == DATA_UNUSED && s->data.id == s->id;
+    return s->data_state.kind == DATA_UNUSED && s->data_state.id == s->node_id;
 }
 
 /* Returns true if the configuration is that of an earlier node without data, and may be
  * overwritten: its cluster can sign another certificate for it, or the operator has reset it. */
-static bool has_former_node(const struct join *j)
+static bool may_overwrite_old_node(const struct join_command *j)
 {
-    const struct host_files *s = j->host;
+    const struct host_files *s = j->files;
 
-    return s->has_tls && (s->is_unfinished || certified_id(j) || (was_reset(s) && j->cert.size));
+    return s->has_tls && (s->was_interrupted || node_id_in_current_cert(j) ||
+                          (was_reset(s) && j->current_cert.size));
 }
 
-static bool has_other_ca(const struct join *j)
+static bool has_other_ca(const struct join_command *j)
 {
-    return j->ca.size && !certificate_is_signed_by(&j->in->cert, &j->ca);
+    return j->current_ca.size && !certificate_is_signed_by(&j->invitation->cert, &j->current_ca);
 }
 
-static int check_files(const struct join *j, struct ctl_error *e)
+static int check_no_foreign_tls_files(const struct join_command *j, struct ctl_error *e)
 {
-    const struct host_files *s = j->host;
-    const enum host_file found = host_files_has(s, HOST_CERT)  ? HOST_CERT
-                                 : host_files_has(s, HOST_KEY) ? HOST_KEY
-                                                               : HOST_CA;
+    const struct host_files *s = j->files;
+    const enum host_file found = host_files_has_file(s, HOST_CERT)  ? HOST_CERT
+                                 : host_files_has_file(s, HOST_KEY) ? HOST_KEY
+                                                                    : HOST_CA;
 
-    if (s->is_unfinished || j->node.replaces || (found == HOST_CA && !has_other_ca(j))) {
+    if (s->was_interrupted || j->node.overwrites_old || (found == HOST_CA && !has_other_ca(j))) {
         return 0;
     }
     return ctl_fail(
@@ -187,14 +193,14 @@ static int check_files(const struct join *j, struct ctl_error *e)
         "%s exists, and is of another node or cluster. Give each node a directory of "
         "its own (--config). If these files are no longer needed, move %s/tls away, and "
         "repeat the command",
-        s->files[found], s->dir);
+        s->tls_paths[found], s->config_dir);
 }
 
-static int check_host(const struct join *j, struct ctl_error *e)
+static int check_address_is_local(const struct join_command *j, struct ctl_error *e)
 {
     struct host_port own;
 
-    rd_assert(units_parse_host_port(j->in->address, &own) == 0);
+    rd_assert(units_parse_host_port(j->invitation->address, &own) == 0);
     if (j->force || endpoint_is_this_host(&own)) {
         return 0;
     }
@@ -205,26 +211,26 @@ static int check_host(const struct join *j, struct ctl_error *e)
         "remove-server %" PRIu32
         "), and invite again. If a router forwards the address here, or if this host will get it "
         "later, repeat the command with --force",
-        j->in->name, own.host, j->in->id);
+        j->invitation->name, own.host, j->invitation->id);
 }
 
 /* ---- What the cluster says ---- */
 
 /* Fails if the key that the host already has is still needed, because it belongs to another open
  * invitation, or to a member whose disk is missing. */
-static int check_former_invitation(const struct join *j, struct ctl_error *e)
+static int check_former_invitation(const struct join_command *j, struct ctl_error *e)
 {
-    const struct host_files *s = j->host;
-    struct invitation former = *j->in;
+    const struct host_files *s = j->files;
+    struct invitation former = *j->invitation;
     struct buf key = BUF_INIT;
 
-    former.id = certified_id(j);
-    if (s->is_unfinished || former.id == 0 || former.id == j->in->id ||
-        host_files_read(s->files[HOST_KEY], &key, NULL, e)) {
+    former.id = node_id_in_current_cert(j);
+    if (s->was_interrupted || former.id == 0 || former.id == j->invitation->id ||
+        host_files_read(s->tls_paths[HOST_KEY], &key, NULL, e)) {
         secret_done(&key);
         return 0;
     }
-    former.cert = j->cert;
+    former.cert = j->current_cert;
     former.key = key;
     const int answer = inquiry_check_invitation(j->ctl, &former, e);
     secret_done(&key);
@@ -236,7 +242,7 @@ static int check_former_invitation(const struct join *j, struct ctl_error *e)
                         "lost, repeat raftctl invite with --replace %" PRIu32,
                         former.id, s->data_dir, former.id);
     }
-    if (answer == -RD_EUNREACHABLE && j->is_unanswered && !was_reset(s)) {
+    if (answer == -RD_EUNREACHABLE && j->no_member_answered && !was_reset(s)) {
         return ctl_fail(e, answer,
                         "this host has the key of node %" PRIu32 ", and no member has answered "
                         "whether that is still a member. Check that the disk of %s is mounted, and "
@@ -251,19 +257,19 @@ static int check_former_invitation(const struct join *j, struct ctl_error *e)
                     ", whose invitation is still open, and this invitation is for %s at %s. Run "
                     "join on that host. If it is this one, withdraw the "
                     "other invitation first: raftctl remove-server %" PRIu32 " on a member",
-                    former.id, j->in->name, j->in->address, former.id);
+                    former.id, j->invitation->name, j->invitation->address, former.id);
 }
 
-static int ask_cluster(struct join *j, bool needs_answer, struct ctl_error *e)
+static int check_invitation_is_open(struct join_command *j, bool needs_answer, struct ctl_error *e)
 {
-    int code = inquiry_check_invitation(j->ctl, j->in, e);
+    int code = inquiry_check_invitation(j->ctl, j->invitation, e);
 
-    j->is_unanswered = code == -RD_EUNREACHABLE;
-    if (j->is_unanswered && !needs_answer) {
+    j->no_member_answered = code == -RD_EUNREACHABLE;
+    if (j->no_member_answered && !needs_answer) {
         ctl_note(j->ctl, "no member has answered, so it is unknown whether the invitation is open");
         return 0;
     }
-    if (j->is_unanswered) {
+    if (j->no_member_answered) {
         return ctl_fail(e, code, "%s. With --force, it prepares this host without an answer",
                         e->message);
     }
@@ -274,7 +280,7 @@ static int ask_cluster(struct join *j, bool needs_answer, struct ctl_error *e)
 
 /* Plans the invitation's settings that have to be the same on all nodes, and warns if the operator
  * has set another value. */
-static void plan_shared(const struct join *j)
+static void plan_shared_settings(const struct join_command *j)
 {
     const struct {
         const char *section, *key;
@@ -282,16 +288,17 @@ static void plan_shared(const struct join *j)
         void (*write)(uint64_t value, char *text, size_t size);
         int (*read)(const char *text, uint64_t *value);
     } rows[] = {
-        {"raft", "heartbeat_interval", j->in->heartbeat_ms, units_duration_text,
+        {"raft", "heartbeat_interval", j->invitation->heartbeat_ms, units_duration_text,
          units_parse_duration},
-        {"raft", "election_timeout", j->in->election_timeout_ms, units_duration_text,
+        {"raft", "election_timeout", j->invitation->election_timeout_ms, units_duration_text,
          units_parse_duration},
-        {"storage", "state_max_bytes", j->in->state_max_bytes, units_size_text, units_parse_size},
+        {"storage", "state_max_bytes", j->invitation->state_max_bytes, units_size_text,
+         units_parse_size},
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         const struct setting own =
-            plan_get(&j->host->plan, rows[i].section, rows[i].key, TYPED_WORD);
+            plan_get_current(&j->files->plan, rows[i].section, rows[i].key, TYPED_WORD);
         uint64_t value = 0;
         char text[32];
 
@@ -299,7 +306,7 @@ static void plan_shared(const struct join *j)
             continue;
         }
         rows[i].write(rows[i].value, text, sizeof text);
-        plan_set_default(&j->host->plan, rows[i].section, rows[i].key, text);
+        plan_set_default(&j->files->plan, rows[i].section, rows[i].key, text);
         if (rows[i].read(own.value, &value) == 0 && value != rows[i].value) {
             ctl_note(j->ctl,
                      "[%s] %s stays %s, but the cluster has %s: make it the same on all nodes",
@@ -310,125 +317,126 @@ static void plan_shared(const struct join *j)
 
 /* Renames the host's old TLS files to keep them. ca.crt is moved last, because it shows that the
  * files are those of another cluster. */
-static int set_aside(const struct join *j, struct ctl_error *e)
+static int rename_old_tls_files(const struct join_command *j, struct ctl_error *e)
 {
     const bool is_all = has_other_ca(j);
     int code = 0;
 
     for (size_t f = is_all ? HOST_CA_KEY : HOST_CA; code == 0 && f <= HOST_CA; f++) {
-        code = place_set_aside(j->host->files[f], ASIDE, e);
+        code = place_rename_to_backup(j->files->tls_paths[f], ASIDE, e);
     }
     if (code == 0 && is_all) {
         ctl_note(j->ctl, "the files of the earlier cluster are kept as %s/tls/*" ASIDE "*",
-                 j->host->dir);
+                 j->files->config_dir);
     } else if (code == 0) {
         ctl_note(j->ctl,
                  "the invitation has other CAs; those of this host are kept as %s" ASIDE "*",
-                 j->host->files[HOST_CA]);
+                 j->files->tls_paths[HOST_CA]);
     }
     return code;
 }
 
-static int write_all(const struct join *j, struct ctl_error *e)
+static int write_node_files(const struct join_command *j, struct ctl_error *e)
 {
-    struct host_files *s = j->host;
-    int code = host_files_begin(s, "join", e);
+    struct host_files *s = j->files;
+    int code = host_files_begin_setup(s, "join", e);
 
-    code = code || !j->ca.size || host_files_has_bytes(j->host->files[HOST_CA], &j->in->ca)
+    code = code || !j->current_ca.size ||
+                   host_files_content_equals(j->files->tls_paths[HOST_CA], &j->invitation->ca)
                ? code
-               : set_aside(j, e);
-    code = code ? code : host_files_write(s, HOST_CA, &j->in->ca, e);
-    code = code ? code : host_files_write(s, HOST_KEY, &j->in->key, e);
-    code = code ? code : host_files_write(s, HOST_CERT, &j->in->cert, e);
+               : rename_old_tls_files(j, e);
+    code = code ? code : host_files_write_tls(s, HOST_CA, &j->invitation->ca, e);
+    code = code ? code : host_files_write_tls(s, HOST_KEY, &j->invitation->key, e);
+    code = code ? code : host_files_write_tls(s, HOST_CERT, &j->invitation->cert, e);
     code = code ? code : host_files_write_settings(s, e);
-    return code ? code : host_files_end(s, e);
+    return code ? code : host_files_finish_setup(s, e);
 }
 
 /* ---- The command ---- */
 
-static int prepare(struct join *j, struct ctl_error *e)
+static int set_up_invited_node(struct join_command *j, struct ctl_error *e)
 {
-    int code = is_prepared(j) ? 0 : check_host(j, e);
+    int code = is_set_up_as_invitee(j) ? 0 : check_address_is_local(j, e);
 
-    j->node.replaces = has_former_node(j);
-    code = code ? code : check_data(j, e);
-    code = code ? code : certificate_check_time(&j->in->cert, e);
-    code = code ? code : check_files(j, e);
+    j->node.overwrites_old = may_overwrite_old_node(j);
+    code = code ? code : check_data_unused(j, e);
+    code = code ? code : certificate_check_time(&j->invitation->cert, e);
+    code = code ? code : check_no_foreign_tls_files(j, e);
     if (code == 0) {
-        plan_shared(j);
-        code = host_files_plan(j->host, &j->node, e);
+        plan_shared_settings(j);
+        code = host_files_plan_setup(j->files, &j->node, e);
     }
-    code = code ? code : ask_cluster(j, !j->force, e);
+    code = code ? code : check_invitation_is_open(j, !j->force, e);
     code = code ? code : check_former_invitation(j, e);
-    code = code ? code : host_files_stop_idle(j->ctl, j->host, e);
-    return code ? code : write_all(j, e);
+    code = code ? code : host_files_stop_idle_raftd(j->ctl, j->files, e);
+    return code ? code : write_node_files(j, e);
 }
 
 /* Checks that the invitation of an already prepared host is still open. It also succeeds if the
  * leader has meanwhile admitted this host's raftd. */
-static int confirm_invitation(struct join *j, struct ctl_error *e)
+static int confirm_invitation(struct join_command *j, struct ctl_error *e)
 {
-    struct host_files *s = j->host;
+    struct host_files *s = j->files;
     struct ctl_error ignored;
-    const int code = ask_cluster(j, false, e);
+    const int code = check_invitation_is_open(j, false, e);
 
-    if (code == -RD_EALREADY_MEMBER && s->data.is_running &&
-        node_data_inspect(j->ctl, s->data_dir, &s->data, &ignored) == 0 &&
+    if (code == -RD_EALREADY_MEMBER && s->data_state.raftd_runs &&
+        node_data_inspect(j->ctl, s->data_dir, &s->data_state, &ignored) == 0 &&
         host_files_is_member(s)) {
         return 0;
     }
     return code;
 }
 
-static int join_host(struct join *j, struct ctl_error *e)
+static int join_host(struct join_command *j, struct ctl_error *e)
 {
-    const struct host_files *s = j->host;
+    const struct host_files *s = j->files;
 
-    (void)host_files_read(s->files[HOST_CERT], &j->cert, NULL, e);
-    (void)host_files_read(s->files[HOST_CA], &j->ca, NULL, e);
-    const bool has_joined = host_files_is_member(s) && is_prepared(j);
-    const struct next_step next = {&j->node, !has_joined && !is_up_to_date(j), NULL};
+    (void)host_files_read(s->tls_paths[HOST_CERT], &j->current_cert, NULL, e);
+    (void)host_files_read(s->tls_paths[HOST_CA], &j->current_ca, NULL, e);
+    const bool has_joined = host_files_is_member(s) && is_set_up_as_invitee(j);
+    const struct setup_result next = {&j->node, !has_joined && !is_up_to_date(j), NULL};
     int code;
 
     if (has_joined) {
-        code = check_joined(j, e);
-    } else if (next.is_changed) {
-        code = prepare(j, e);
+        code = check_cert_covers_hosts(j, e);
+    } else if (next.has_changed_host) {
+        code = set_up_invited_node(j, e);
     } else {
         code = confirm_invitation(j, e);
     }
     code = code ? code : next_step_print(j->ctl, s, &next, e);
-    secret_done(&j->cert);
-    secret_done(&j->ca);
+    secret_done(&j->current_cert);
+    secret_done(&j->current_ca);
     return code;
 }
 
-static int take_invitation(struct ctl *ctl, const struct invocation *inv,
-                           const struct invitation *in, struct ctl_error *e)
+static int join_as_new_host(struct ctl *ctl, const struct invocation *inv,
+                            const struct invitation *in, struct ctl_error *e)
 {
-    struct join j = {.ctl = ctl,
-                     .in = in,
-                     .force = inv->set[OPT_FORCE],
-                     .node = {.cluster = in->cluster,
-                              .id = in->id,
-                              .name = in->name,
-                              .address = in->address,
-                              .source = "the invitation has"}};
-    int code = host_files_open(ctl, inv, &j.host, e);
+    struct join_command j = {.ctl = ctl,
+                             .invitation = in,
+                             .force = inv->given[OPT_FORCE],
+                             .node = {.cluster = in->cluster,
+                                      .id = in->id,
+                                      .name = in->name,
+                                      .address = in->address,
+                                      .origin_text = "the invitation has"}};
+    int code = host_files_open(ctl, inv, &j.files, e);
 
     code = code ? code : join_host(&j, e);
-    host_files_close(j.host);
+    host_files_close(j.files);
     return code;
 }
 
 int join_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
     struct invitation in = {0};
-    int code = pem_check_library(e);
+    int code = pem_check_openssl(e);
 
     code = code ? code : invitation_input_read(&in, e);
     if (code == 0) {
-        code = in.kind == INVITATION_NEW_HOST ? take_invitation(ctl, inv, &in, e)
+        code = in.kind == INVITATION_NEW_HOST ? join_as_new_host(ctl, inv, &in, e)
                                               : renewal_apply_and_print(ctl, inv, &in, e);
     }
     invitation_done(&in);

@@ -23,9 +23,9 @@ struct ca_change {
     struct config config;
     struct roster roster;
     char key_path[PATH_MAX];
-    bool is_under_way; /* an earlier command has created the CA */
-    struct buf key;
-    struct invitation in; /* for this host */
+    bool has_unfinished_change; /* an earlier command has created the CA */
+    struct buf new_ca_key;
+    struct invitation invitation; /* for this host */
 };
 
 typedef int step_fn(struct ca_change *c, struct ctl_error *e);
@@ -35,31 +35,31 @@ static bool has_tls(const struct ca_change *c)
     return c->config.tls_cert[0];
 }
 
-static int find_member(struct ca_change *c, struct ctl_error *e)
+static int load_own_member(struct ca_change *c, struct ctl_error *e)
 {
     if (node_config_load(c->inv, &c->config, e)) {
         return e->code;
     }
     node_config_use_socket(c->ctl, c->inv, &c->config);
-    node_config_ca_key(c->inv, c->key_path);
-    if (roster_read(c->ctl, &c->roster, e)) {
+    node_config_ca_key_path(c->inv, c->key_path);
+    if (roster_read_local(c->ctl, &c->roster, e)) {
         return e->code;
     }
-    const struct roster_member *self = roster_by_id(&c->roster, c->config.node_id);
+    const struct roster_member *self = roster_find_by_id(&c->roster, c->config.node_id);
     if (!self || c->roster.self != self->id) {
         return ctl_fail(e, -RD_EUNCONFIGURED,
                         "raftd at %s is not a member with the configuration %s. Run this command "
                         "on a member. For a new cluster, use raftctl init",
-                        c->ctl->socket, node_config_path(c->inv));
+                        c->ctl->socket_path, node_config_path(c->inv));
     }
-    roster_fill_invitation(self, &c->in);
+    roster_fill_invitation(self, &c->invitation);
     return 0;
 }
 
-static int choose_name(struct ca_change *c, struct ctl_error *e)
+static int choose_cluster_name(struct ca_change *c, struct ctl_error *e)
 {
     const char *own = c->config.cluster_name;
-    const char *name = c->inv->set[OPT_NAME] ? c->inv->text[OPT_NAME] : own;
+    const char *name = c->inv->given[OPT_NAME] ? c->inv->text[OPT_NAME] : own;
 
     if (!name[0]) {
         return ctl_fail(e, -RD_EUSAGE,
@@ -70,21 +70,21 @@ static int choose_name(struct ca_change *c, struct ctl_error *e)
         return ctl_fail(e, -RD_EUSAGE, "--name: the cluster has the name '%s'; leave --name out",
                         own);
     }
-    if (invitation_check_cluster(name, e)) {
+    if (invitation_check_cluster_name(name, e)) {
         return e->code;
     }
-    memcpy(c->in.cluster, name, strlen(name) + 1);
+    memcpy(c->invitation.cluster, name, strlen(name) + 1);
     return 0;
 }
 
 static int check_no_other_has_tls(const struct ca_change *c, struct ctl_error *e)
 {
     for (uint32_t i = 0; i < c->roster.count; i++) {
-        if (c->roster.members[i].signer) {
+        if (c->roster.members[i].signer_ca_id) {
             return ctl_fail(e, -RD_EALREADY_MEMBER,
                             "%s has TLS already, and would refuse a second CA. Give raftctl "
                             "join here the output of: raftctl invite %" PRIu32 " --renew",
-                            roster_label(&c->roster.members[i]).text, c->in.id);
+                            roster_member_label(&c->roster.members[i]).text, c->invitation.id);
         }
     }
     return 0;
@@ -93,19 +93,20 @@ static int check_no_other_has_tls(const struct ca_change *c, struct ctl_error *e
 /* Returns true if some member has not finished switching to this CA. For a silent member, its last
  * report is used, because each step redials the links, so even a running member is silent for a
  * moment. */
-static bool is_unfinished(const struct ca_change *c, uint64_t ca_id)
+static bool is_ca_change_unfinished(const struct ca_change *c, uint64_t ca_id)
 {
     for (const struct roster_member *m = c->roster.members; m < c->roster.members + c->roster.count;
          m++) {
-        if (m->reports_tls && (m->signer != ca_id || m->trusts_count > 1 || m->is_optional)) {
+        if (m->reports_tls &&
+            (m->signer_ca_id != ca_id || m->trusted_ca_count > 1 || m->is_tls_optional)) {
             return true;
         }
     }
     return false;
 }
 
-/* Sets `is_under_way` if an earlier run has begun a change of the CA that is not finished. Such a
- * run has left its CA at the end of the `ca` file. */
+/* Sets `has_unfinished_change` if an earlier run has begun a change of the CA that is not finished.
+ * Such a run has left its CA at the end of the `ca` file. */
 static int detect_unfinished_change(struct ca_change *c, struct ctl_error *e)
 {
     struct buf ca = BUF_INIT, key = BUF_INIT;
@@ -114,14 +115,16 @@ static int detect_unfinished_change(struct ca_change *c, struct ctl_error *e)
         return check_no_other_has_tls(c, e);
     }
     const int code = host_files_read(c->config.tls_ca, &ca, NULL, e);
-    const uint64_t last = secret_read_file(c->key_path, &key) ? 0 : ca_added_last(&ca, &key);
-    c->is_under_way = last && !c->inv->set[OPT_FORCE] && is_unfinished(c, last);
+    const uint64_t last =
+        secret_read_file(c->key_path, &key) ? 0 : ca_last_id_if_key_matches(&ca, &key);
+    c->has_unfinished_change =
+        last && !c->inv->given[OPT_FORCE] && is_ca_change_unfinished(c, last);
     secret_done(&ca);
     secret_done(&key);
     return code;
 }
 
-static int warn_of_invitations(struct ca_change *c, struct ctl_error *e)
+static int warn_of_open_invitations(struct ca_change *c, struct ctl_error *e)
 {
     (void)e;
     for (const struct roster_member *m = c->roster.members; m < c->roster.members + c->roster.count;
@@ -130,7 +133,7 @@ static int warn_of_invitations(struct ca_change *c, struct ctl_error *e)
             ctl_warn(
                 "new-authority",
                 "the invitation of %s will not work after the change. Repeat raftctl invite then",
-                roster_label(m).text);
+                roster_member_label(m).text);
         }
     }
     return 0;
@@ -138,7 +141,7 @@ static int warn_of_invitations(struct ca_change *c, struct ctl_error *e)
 
 static int check_key_file(struct ca_change *c, struct ctl_error *e)
 {
-    if (c->inv->set[OPT_CA_KEY] && access(c->key_path, F_OK) == 0) {
+    if (c->inv->given[OPT_CA_KEY] && access(c->key_path, F_OK) == 0) {
         return ctl_fail(e, -RD_ENOT_EMPTY, "--ca-key: %s exists. Name a new file for the new key",
                         c->key_path);
     }
@@ -147,20 +150,20 @@ static int check_key_file(struct ca_change *c, struct ctl_error *e)
 
 static int create_ca(struct ca_change *c, struct ctl_error *e)
 {
-    struct invitation *in = &c->in;
-    const struct ca_request request = {.cluster = in->cluster,
-                                       .id = in->id,
-                                       .name = in->name,
-                                       .address = in->address,
-                                       .hosts = c->inv->text[OPT_HOST],
-                                       .is_by_hand = true};
+    struct invitation *in = &c->invitation;
+    const struct certificate_request request = {.cluster = in->cluster,
+                                                .id = in->id,
+                                                .name = in->name,
+                                                .address = in->address,
+                                                .extra_hosts = c->inv->text[OPT_HOST],
+                                                .is_manual_setup = true};
     struct ca *ca = NULL;
 
     in->kind = has_tls(c) ? INVITATION_TRUST : INVITATION_RENEWAL;
     ca_warn_of_clock("new-authority");
-    int code = ca_create(in->cluster, &in->ca, &c->key, e);
-    code = code ? code : ca_from_pem(&in->ca, "ca", &c->key, c->key_path, &ca, e);
-    code = code ? code : ca_issue(ca, &request, &in->cert, &in->key, e);
+    int code = ca_create(in->cluster, &in->ca, &c->new_ca_key, e);
+    code = code ? code : ca_from_pem(&in->ca, "ca", &c->new_ca_key, c->key_path, &ca, e);
+    code = code ? code : ca_issue_certificate(ca, &request, &in->cert, &in->key, e);
     ca_free(ca);
     return code;
 }
@@ -169,92 +172,94 @@ static int create_ca(struct ca_change *c, struct ctl_error *e)
  * repeated command creates another CA, and no member needs this one yet. */
 static int install_ca(struct ca_change *c, struct ctl_error *e)
 {
-    const struct place_content key = {
-        .bytes = &c->key, .permissions = {geteuid(), getegid(), 0600}, .is_new = true};
+    const struct file_write_request key = {.bytes = &c->new_ca_key,
+                                           .permissions = {geteuid(), getegid(), 0600},
+                                           .must_not_exist = true};
     const bool had_key = access(c->key_path, F_OK) == 0;
-    int code = has_tls(c) ? renewal_apply(c->ctl, c->inv, &c->in, e) : 0;
+    int code = has_tls(c) ? renewal_apply(c->ctl, c->inv, &c->invitation, e) : 0;
 
-    code = code || !had_key ? code : place_set_aside(c->key_path, ".old", e);
+    code = code || !had_key ? code : place_rename_to_backup(c->key_path, ".old", e);
     if (code == 0 && had_key) {
         ctl_note(c->ctl, "the former key is kept as %s.old with a number", c->key_path);
     }
-    code = code ? code : place_write(c->key_path, &key, e);
-    return code || has_tls(c) ? code : renewal_apply(c->ctl, c->inv, &c->in, e);
+    code = code ? code : place_write_atomic(c->key_path, &key, e);
+    return code || has_tls(c) ? code : renewal_apply(c->ctl, c->inv, &c->invitation, e);
 }
 
-static void put_round(const struct ca_change *c, const char *option, struct buf *out)
+static void put_invite_shell_loop(const struct ca_change *c, const char *option, struct buf *out)
 {
     buf_put_str(out, "\n  for h in");
     for (uint32_t i = 0; i < c->roster.count; i++) {
         if (!c->roster.members[i].is_invited) {
-            buf_printf(out, " %s", roster_argument(&c->roster.members[i]).text);
+            buf_printf(out, " %s", roster_name_or_id(&c->roster.members[i]).text);
         }
     }
     buf_printf(out, "; do raftctl invite $h %s%s%s | ssh $h raftctl join; done", option,
-               c->inv->set[OPT_CA_KEY] ? " --ca-key " : "",
-               c->inv->set[OPT_CA_KEY] ? shell_path(c->key_path).text : "");
+               c->inv->given[OPT_CA_KEY] ? " --ca-key " : "",
+               c->inv->given[OPT_CA_KEY] ? shell_quote_path(c->key_path).text : "");
 }
 
-static int print(const struct ca_change *c, struct ctl_error *e)
+static int print_rollout_steps(const struct ca_change *c, struct ctl_error *e)
 {
     struct buf out = BUF_INIT;
 
-    if (c->ctl->json) {
-        struct jw j = jw_open(&out);
+    if (c->ctl->prints_json) {
+        struct jw j = jw_begin_object(&out);
 
-        jw_bool(&j, "changed", !c->is_under_way);
-        jw_str(&j, "cluster", c->in.cluster);
+        jw_bool(&j, "changed", !c->has_unfinished_change);
+        jw_str(&j, "cluster", c->invitation.cluster);
         jw_str(&j, "ca_key", c->key_path);
         jw_object_end(&j);
-        return ctl_print_line(&out, e);
+        return ctl_print_line_and_free(&out, e);
     }
     buf_printf(&out,
-               c->is_under_way ? "The change to the CA of %s is not finished, so no other "
-                                 "one was made. To begin again with another one, add --force.\n"
-                               : "The key of the new CA is %s. Keep a copy outside the "
-                                 "cluster.\n",
+               c->has_unfinished_change
+                   ? "The change to the CA of %s is not finished, so no other "
+                     "one was made. To begin again with another one, add --force.\n"
+                   : "The key of the new CA is %s. Keep a copy outside the "
+                     "cluster.\n",
                c->key_path);
     buf_put_str(&out, "Run these lines on this host, one after the other:");
     if (has_tls(c) && !c->config.tls_optional) {
-        put_round(c, "--trust", &out);
+        put_invite_shell_loop(c, "--trust", &out);
     }
-    put_round(c, "--renew", &out);
-    put_round(c, "--trust-only", &out);
+    put_invite_shell_loop(c, "--renew", &out);
+    put_invite_shell_loop(c, "--trust-only", &out);
     for (const struct roster_member *m = c->roster.members; m < c->roster.members + c->roster.count;
          m++) {
         if (m->is_silent && !m->is_invited) {
             buf_printf(&out,
                        "\n%s does not answer. If it is dead, leave it out, and give join the "
                        "option --force. Then replace it with invite --replace.",
-                       roster_argument(m).text);
+                       roster_name_or_id(m).text);
         }
     }
-    return ctl_print_line(&out, e);
+    return ctl_print_line_and_free(&out, e);
 }
 
 int new_ca_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
-    static step_fn *const steps[] = {find_member,
-                                     choose_name,
+    static step_fn *const steps[] = {load_own_member,
+                                     choose_cluster_name,
                                      detect_unfinished_change,
-                                     warn_of_invitations,
+                                     warn_of_open_invitations,
                                      check_key_file,
                                      create_ca,
                                      install_ca,
                                      NULL};
     struct ca_change *c = mem_zalloc(sizeof *c);
-    const char *socket = ctl->socket;
-    int code = pem_check_library(e);
+    const char *socket = ctl->socket_path;
+    int code = pem_check_openssl(e);
 
     c->ctl = ctl;
     c->inv = inv;
-    for (step_fn *const *step = steps; *step && code == 0 && !c->is_under_way; step++) {
+    for (step_fn *const *step = steps; *step && code == 0 && !c->has_unfinished_change; step++) {
         code = (*step)(c, e);
     }
-    code = code ? code : print(c, e);
-    ctl->socket = socket; /* it may point into the configuration */
-    invitation_done(&c->in);
-    secret_done(&c->key);
+    code = code ? code : print_rollout_steps(c, e);
+    ctl->socket_path = socket; /* it may point into the configuration */
+    invitation_done(&c->invitation);
+    secret_done(&c->new_ca_key);
     mem_free(c);
     return code;
 }

@@ -12,14 +12,14 @@
 
 enum { SECRET_BYTES = 20 };
 
-static int print(const struct ctl *ctl, const struct user *user, const char *secret,
-                 struct ctl_error *e)
+static int print_user_and_secret(const struct ctl *ctl, const struct user *user, const char *secret,
+                                 struct ctl_error *e)
 {
     struct buf line = BUF_INIT, out = BUF_INIT;
     struct jw json = jw_begin(&out);
 
     user_line_write(user, &line);
-    if (ctl->json) {
+    if (ctl->prints_json) {
         jw_object(&json, NULL);
         jw_str(&json, "name", user->name);
         jw_str(&json, "secret", secret);
@@ -29,13 +29,13 @@ static int print(const struct ctl *ctl, const struct user *user, const char *sec
         buf_printf(&out, "secret of %s, shown only now: %s\n", user->name, secret);
         ctl_print_stderr(&out); /* on stderr, so that the secret never gets into the users file */
     }
-    int code = ctl_write_line(ctl->json ? &out : &line, e);
+    int code = ctl_write_line(ctl->prints_json ? &out : &line, e);
     buf_done(&line);
     buf_done(&out);
     return code;
 }
 
-static void warn_of_prefix(const struct user *user)
+static void warn_of_key_prefix(const struct user *user)
 {
     struct buf warning = BUF_INIT;
 
@@ -54,21 +54,21 @@ int new_user_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error
     const char *wrong =
         user_line_init(&user, inv->args[0], inv->args_count > 1 ? inv->args[1] : "");
 
-    if (wrong || (inv->args_count > 1 && !*user.prefix)) {
+    if (wrong || (inv->args_count > 1 && !*user.key_prefix)) {
         return ctl_fail(e, -RD_EUSAGE, "%s",
                         wrong ? wrong
                               : "the prefix is empty; for a user of all keys, leave it out");
     }
-    warn_of_prefix(&user);
-    ctl_protect_output("new-user");
+    warn_of_key_prefix(&user);
+    ctl_make_stdout_private("new-user");
     if (getentropy(random, sizeof random)) {
         return ctl_fail(e, -errno, "the system gives no random numbers: %s", err_text(-errno));
     }
     buf_put_hex(&secret, random, sizeof random);
     /* A broken openssl.cnf would leave OpenSSL without algorithms. */
     rd_assert(OPENSSL_init_crypto(OPENSSL_INIT_NO_LOAD_CONFIG, NULL) == 1);
-    rd_assert(SHA256(secret.data, secret.size, user.hash) != NULL);
-    int code = print(ctl, &user, buf_str(&secret), e);
+    rd_assert(SHA256(secret.data, secret.size, user.secret_hash) != NULL);
+    int code = print_user_and_secret(ctl, &user, buf_str(&secret), e);
     buf_done(&secret);
     return code;
 }

@@ -17,23 +17,23 @@ enum { FOUNDED_INDEX = 2, FOUNDED_TERM = 1 };
 
 /* ---- Inspecting ---- */
 
-static enum node_data_kind kind_of(const struct dir_summary *l)
+static enum node_data_kind classify_store(const struct dir_summary *l)
 {
-    const struct store_found *f = &l->found;
+    const struct store_offline_info *f = &l->store_info;
 
-    if (dir_summary_removed_at(l)) {
+    if (dir_summary_removal_index(l)) {
         return DATA_REMOVED;
     }
-    if (f->term == 0 && f->last == 0) {
+    if (f->term == 0 && f->last_index == 0) {
         return DATA_UNUSED;
     }
-    return f->term == FOUNDED_TERM && f->base.index == FOUNDED_INDEX && f->last == FOUNDED_INDEX &&
-                   l->membership.members_count == 1
+    return f->term == FOUNDED_TERM && f->log_base.index == FOUNDED_INDEX &&
+                   f->last_index == FOUNDED_INDEX && l->membership.members_count == 1
                ? DATA_FOUNDED
                : DATA_MEMBER;
 }
 
-static int inspect_job(const void *data_dir, void *answer)
+static int inspect_dir_in_child(const void *data_dir, void *answer)
 {
     static const enum node_data_kind kinds[] = {[STORE_HOLDS_NOTHING] = DATA_NONE,
                                                 [STORE_HOLDS_HALF_MADE] = DATA_HALF_MADE,
@@ -41,23 +41,23 @@ static int inspect_job(const void *data_dir, void *answer)
                                                 [STORE_HOLDS_USED_STORE] = DATA_UNANSWERED};
     struct node_data *out = answer;
     enum store_dir_content holds;
-    int code = store_offline_peek(data_dir, &holds);
+    int code = store_offline_classify_dir(data_dir, &holds);
 
     if (code == 0 && holds == STORE_HOLDS_STORE) {
         struct dir_summary *l = mem_zalloc(sizeof *l);
         code = dir_summary_read(data_dir, l);
         *out = (struct node_data){0};
         if (code == 0) {
-            *out = (struct node_data){.kind = kind_of(l),
-                                      .id = l->found.id,
+            *out = (struct node_data){.kind = classify_store(l),
+                                      .id = l->store_info.id,
                                       .other_voters =
-                                          membership_voters(&l->membership) -
-                                          membership_is_voter(&l->membership, l->found.id)};
+                                          membership_voter_count(&l->membership) -
+                                          membership_is_voter(&l->membership, l->store_info.id)};
         }
         mem_free(l);
     } else if (code == 0) {
         *out =
-            (struct node_data){.kind = kinds[holds], .is_running = holds == STORE_HOLDS_USED_STORE};
+            (struct node_data){.kind = kinds[holds], .raftd_runs = holds == STORE_HOLDS_USED_STORE};
     }
     return code;
 }
@@ -70,53 +70,53 @@ static int run_in_child(const char *data_dir, child_job *job, const void *arg,
 
     if (code == -RD_ECORRUPT) {
         buf_printf(&reason, ". To delete this data, run: raftctl reset --force --data-dir %s",
-                   shell_path(data_dir).text);
+                   shell_quote_path(data_dir).text);
     }
-    code = code ? child_fail(e, code, &reason) : 0;
+    code = code ? child_set_error(e, code, &reason) : 0;
     buf_done(&reason);
     return code;
 }
 
-static void ask_raftd(const struct ctl *ctl, struct node_data *out)
+static void inspect_via_raftd(const struct ctl *ctl, struct node_data *out)
 {
     static const enum node_data_kind kinds[] = {
         [RAFTD_NONE] = DATA_UNANSWERED, [RAFTD_SILENT] = DATA_UNANSWERED,
         [RAFTD_IDLE] = DATA_UNUSED,     [RAFTD_EMPTY] = DATA_UNUSED,
         [RAFTD_MEMBER] = DATA_MEMBER,   [RAFTD_REMOVED] = DATA_REMOVED};
-    const struct running_raftd_info seen = standstill_query_raftd(ctl, ctl->socket);
+    const struct running_raftd_info seen = standstill_query_raftd(ctl, ctl->socket_path);
 
     out->kind = kinds[seen.kind];
     out->id = seen.id;
     out->other_voters = seen.other_voters;
-    out->is_idle = seen.kind == RAFTD_IDLE;
+    out->raftd_is_idle = seen.kind == RAFTD_IDLE;
 }
 
 int node_data_inspect(const struct ctl *ctl, const char *data_dir, struct node_data *out,
                       struct ctl_error *e)
 {
-    int code = run_in_child(data_dir, inspect_job, data_dir, out, e);
+    int code = run_in_child(data_dir, inspect_dir_in_child, data_dir, out, e);
 
-    if (code == 0 && out->is_running) {
-        ask_raftd(ctl, out);
+    if (code == 0 && out->raftd_runs) {
+        inspect_via_raftd(ctl, out);
     }
     return code;
 }
 
 /* ---- Discarding ---- */
 
-struct discarding {
+struct discard_request {
     const char *data_dir;
-    enum node_data_kind seen;
+    enum node_data_kind expected_kind;
 };
 
-static int discard_job(const void *arg, void *answer)
+static int discard_data_in_child(const void *arg, void *answer)
 {
-    const struct discarding *d = arg;
+    const struct discard_request *d = arg;
     struct node_data now;
-    int code = inspect_job(d->data_dir, &now);
+    int code = inspect_dir_in_child(d->data_dir, &now);
 
     (void)answer;
-    if (code == 0 && now.kind != d->seen) {
+    if (code == 0 && now.kind != d->expected_kind) {
         return -RD_ENOT_READY;
     }
     return code ? code : store_offline_discard(d->data_dir);
@@ -124,8 +124,8 @@ static int discard_job(const void *arg, void *answer)
 
 int node_data_discard(const char *data_dir, const struct node_data *seen, struct ctl_error *e)
 {
-    int code =
-        run_in_child(data_dir, discard_job, &(struct discarding){data_dir, seen->kind}, NULL, e);
+    int code = run_in_child(data_dir, discard_data_in_child,
+                            &(struct discard_request){data_dir, seen->kind}, NULL, e);
 
     if (code == -RD_ENOT_READY) {
         return ctl_fail(e, code,
@@ -137,10 +137,10 @@ int node_data_discard(const char *data_dir, const struct node_data *seen, struct
 
 /* ---- Founding ---- */
 
-static struct state *first_state(void)
+static struct state *make_initial_state(void)
 {
     struct state *state = state_new();
-    struct blob *txn = state_txn_of(NULL, NULL);
+    struct blob *txn = state_txn_encode_single(NULL, NULL);
     struct buf command = BUF_INIT;
     struct state_result result;
 
@@ -159,13 +159,13 @@ int node_data_create_cluster(const char *data_dir, uint32_t id, const char *addr
 {
     struct new_store f = {
         .data_dir = data_dir,
-        .self = {.id = id, .role = RAFT_VOTER, .session = 1},
-        .state = first_state(),
-        .at = {.index = FOUNDED_INDEX, .term = FOUNDED_TERM, .membership_index = 1}};
+        .self = {.id = id, .role = RAFT_VOTER, .added_at_index = 1},
+        .state = make_initial_state(),
+        .log_base = {.index = FOUNDED_INDEX, .term = FOUNDED_TERM, .membership_index = 1}};
 
     (void)snprintf(f.self.address, sizeof f.self.address, "%s", address);
     entropy_fill(&f.cluster, sizeof f.cluster);
-    memcpy(&f.at.chain, f.cluster.bytes, sizeof f.at.chain);
+    memcpy(&f.log_base.chain_hash, f.cluster.bytes, sizeof f.log_base.chain_hash);
     int code = run_in_child(data_dir, new_store_create, &f, NULL, e);
     state_free(f.state);
     return code;

@@ -20,8 +20,8 @@ enum node_data_kind {
 
 struct node_data {
     enum node_data_kind kind;
-    bool is_running;       /* a raftd uses the directory */
-    bool is_idle;          /* that raftd only waits to be added */
+    bool raftd_runs;       /* a raftd uses the directory */
+    bool raftd_is_idle;    /* that raftd only waits to be added */
     uint32_t id;           /* 0: unknown */
     uint32_t other_voters; /* of its cluster */
 };

@@ -24,21 +24,21 @@
 struct cert_renewal {
     struct ctl *ctl;
     const struct invocation *inv;
-    bool force, is_reloaded;
-    const struct invitation *in;
-    const char *path; /* of the configuration */
-    char who[INVITATION_NAME_SIZE + 32];
+    bool force, has_raftd_reloaded;
+    const struct invitation *invitation;
+    const char *config_path; /* of the configuration */
+    char member_label[INVITATION_NAME_SIZE + 32];
     struct config config;
-    struct node_data data;
-    struct buf cert, key, ca; /* the host's present files */
-    struct stat key_status;
+    struct node_data data_state;
+    struct buf old_cert, old_key, old_ca; /* the host's present files */
+    struct stat key_file_stat;
     struct issuers issuers; /* of the invitation's certificate */
-    struct buf signer;      /* the certificate of its direct issuer */
+    struct buf signer_cert; /* the certificate of its direct issuer */
 };
 
 /* ---- Checks ---- */
 
-static int check_identity(const struct cert_renewal *r, struct ctl_error *e)
+static int check_invitation_is_for_node(const struct cert_renewal *r, struct ctl_error *e)
 {
     const struct config *c = &r->config;
 
@@ -47,14 +47,14 @@ static int check_identity(const struct cert_renewal *r, struct ctl_error *e)
             e, -RD_EINVALID,
             "the invitation is for the member %s, but %s sets up no node with TLS. "
             "Run join on that member. If this host is new, run raftctl invite without --renew",
-            r->who, r->path);
+            r->member_label, r->config_path);
     }
-    if (c->node_id != r->in->id ||
-        (c->cluster_name[0] && strcmp(c->cluster_name, r->in->cluster) != 0)) {
+    if (c->node_id != r->invitation->id ||
+        (c->cluster_name[0] && strcmp(c->cluster_name, r->invitation->cluster) != 0)) {
         return ctl_fail(e, -RD_EINVALID,
                         "the invitation is for %s in the cluster %s, but this host is %s (node "
                         "%" PRIu32 ") in the cluster %s. Run join on that member",
-                        r->who, r->in->cluster, c->node_name, c->node_id,
+                        r->member_label, r->invitation->cluster, c->node_name, c->node_id,
                         c->cluster_name[0] ? c->cluster_name : "without a name");
     }
     return 0;
@@ -62,27 +62,27 @@ static int check_identity(const struct cert_renewal *r, struct ctl_error *e)
 
 /* Fails if the invitation is for another address than this member's. This host has no CA yet that
  * could vouch for the invitation, and two clusters may have the same name and ids. */
-static int check_address(const struct cert_renewal *r, struct ctl_error *e)
+static int check_address_matches(const struct cert_renewal *r, struct ctl_error *e)
 {
     struct roster roster = {0};
 
-    if (r->data.is_running && roster_read(r->ctl, &roster, e)) {
+    if (r->data_state.raftd_runs && roster_read_local(r->ctl, &roster, e)) {
         return e->code;
     }
-    const struct roster_member *self = roster_by_id(&roster, r->in->id);
+    const struct roster_member *self = roster_find_by_id(&roster, r->invitation->id);
     const char *own = self ? self->address : r->config.advertise;
-    if (r->force || !own[0] || units_same_address(own, r->in->address)) {
+    if (r->force || !own[0] || units_same_address(own, r->invitation->address)) {
         return 0;
     }
     return ctl_fail(e, -RD_EWRONG_CLUSTER,
                     "the invitation is for %s at %s, but this member is at %s, so the invitation "
                     "may be of another cluster. Run join on that member, or add --force",
-                    r->who, r->in->address, own);
+                    r->member_label, r->invitation->address, own);
 }
 
-static int check_data(const struct cert_renewal *r, struct ctl_error *e)
+static int check_has_member_data(const struct cert_renewal *r, struct ctl_error *e)
 {
-    const enum node_data_kind kind = r->data.kind;
+    const enum node_data_kind kind = r->data_state.kind;
 
     if (kind == DATA_MEMBER || kind == DATA_FOUNDED || kind == DATA_UNANSWERED) {
         return 0;
@@ -91,14 +91,14 @@ static int check_data(const struct cert_renewal *r, struct ctl_error *e)
         e, kind == DATA_REMOVED ? -RD_EREMOVED : -RD_EUNCONFIGURED,
         "the invitation renews the certificate of %s, but %s has %s. A new certificate does not "
         "make this host a member: run raftctl invite without --renew%s",
-        r->who, r->config.data_dir,
+        r->member_label, r->config.data_dir,
         kind == DATA_REMOVED ? "the data of a removed node" : "no data of a member",
         kind == DATA_REMOVED ? "" : ", and with --replace if the data is lost");
 }
 
 /* Reads the host's TLS files, and checks that they can be replaced. The certificate and the key may
  * be missing, because the invitation replaces them. */
-static int read_files(struct cert_renewal *r, struct ctl_error *e)
+static int read_tls_files(struct cert_renewal *r, struct ctl_error *e)
 {
     const struct config *c = &r->config;
     int code = place_check_writable(c->tls_key, e);
@@ -107,15 +107,15 @@ static int read_files(struct cert_renewal *r, struct ctl_error *e)
     if (code) {
         return code;
     }
-    if (place_is_same(c->tls_ca, c->tls_cert) || place_is_same(c->tls_ca, c->tls_key)) {
+    if (place_is_same_file(c->tls_ca, c->tls_cert) || place_is_same_file(c->tls_ca, c->tls_key)) {
         return ctl_fail(e, -RD_EINVALID,
                         "a renewal replaces %s, which also has the CAs. Give them a file "
                         "of their own, set ca in [tls] to it, and repeat the command",
                         c->tls_ca);
     }
-    (void)host_files_read(c->tls_cert, &r->cert, NULL, e);
-    (void)host_files_read(c->tls_key, &r->key, &r->key_status, e);
-    return host_files_read(c->tls_ca, &r->ca, NULL, e);
+    (void)host_files_read(c->tls_cert, &r->old_cert, NULL, e);
+    (void)host_files_read(c->tls_key, &r->old_key, &r->key_file_stat, e);
+    return host_files_read(c->tls_ca, &r->old_ca, NULL, e);
 }
 
 static int check_certificate(const struct cert_renewal *r, struct ctl_error *e)
@@ -123,21 +123,21 @@ static int check_certificate(const struct cert_renewal *r, struct ctl_error *e)
     struct buf lost = BUF_INIT;
     int code = 0;
 
-    if (!certificate_is_signed_by(&r->in->cert, &r->ca)) {
+    if (!certificate_is_signed_by(&r->invitation->cert, &r->old_ca)) {
         code = ctl_fail(e, -RD_EWRONG_CLUSTER,
                         "no CA in %s has signed the certificate in the invitation, so the "
                         "invitation may be of "
                         "another cluster. If the cluster has a new CA, first give raftctl join on "
                         "each member the output of: raftctl invite NAME --trust",
                         r->config.tls_ca);
-    } else if (!r->force && certificate_lost_hosts(&r->cert, &r->in->cert, &lost)) {
+    } else if (!r->force && certificate_lost_hosts(&r->old_cert, &r->invitation->cert, &lost)) {
         code = ctl_fail(e, -RD_EINVALID,
                         "the new certificate lacks names that %s has, and that HTTPS clients may "
                         "use. Repeat raftctl invite with --host %s, or join with --force",
-                        r->config.tls_cert, shell_word(buf_str(&lost)).text);
+                        r->config.tls_cert, shell_quote_word(buf_str(&lost)).text);
     }
     buf_done(&lost);
-    return code ? code : certificate_check_time(&r->in->cert, e);
+    return code ? code : certificate_check_time(&r->invitation->cert, e);
 }
 
 /* ---- Writing ---- */
@@ -145,106 +145,108 @@ static int check_certificate(const struct cert_renewal *r, struct ctl_error *e)
 /* Replaces the node's certificate and key. Two files cannot be replaced atomically, so the key file
  * has both keys for a moment, and raftd uses the key that matches the certificate. The permissions
  * given here apply only to a file that was lost. */
-static int write_files(const struct cert_renewal *r, struct ctl_error *e)
+static int replace_cert_and_key(const struct cert_renewal *r, struct ctl_error *e)
 {
     const struct config *c = &r->config;
-    const struct data_owner owner = owner_of(c->data_dir);
-    const bool is_one_file = place_is_same(c->tls_cert, c->tls_key);
-    const struct buf *second = is_one_file ? &r->in->cert : &r->key;
-    const struct place_content cert = {.bytes = &r->in->cert,
-                                       .permissions = {geteuid(), getegid(), 0644},
-                                       .keeps_permissions = true};
-    const struct place_content key = {.bytes = &r->in->key,
-                                      .permissions = host_files_key_permissions(&owner),
-                                      .keeps_permissions = true};
-    struct place_content both = key;
+    const struct data_owner owner = owner_for_data_dir(c->data_dir);
+    const bool is_one_file = place_is_same_file(c->tls_cert, c->tls_key);
+    const struct buf *second = is_one_file ? &r->invitation->cert : &r->old_key;
+    const struct file_write_request cert = {.bytes = &r->invitation->cert,
+                                            .permissions = {geteuid(), getegid(), 0644},
+                                            .keeps_permissions = true};
+    const struct file_write_request key = {.bytes = &r->invitation->key,
+                                           .permissions = host_files_key_permissions(&owner),
+                                           .keeps_permissions = true};
+    struct file_write_request both = key;
     struct buf bytes = BUF_INIT;
 
     secret_reserve(&bytes);
-    buf_put(&bytes, r->in->key.data, r->in->key.size);
+    buf_put(&bytes, r->invitation->key.data, r->invitation->key.size);
     buf_put(&bytes, second->data, second->size);
     both.bytes = &bytes;
-    both.source = r->key.size ? &r->key_status : NULL;
-    int code = place_write(c->tls_key, &both, e);
+    both.expected_old_file = r->old_key.size ? &r->key_file_stat : NULL;
+    int code = place_write_atomic(c->tls_key, &both, e);
     secret_done(&bytes);
     if (code || is_one_file) {
         return code;
     }
-    code = place_write(c->tls_cert, &cert, e);
-    return code ? code : place_write(c->tls_key, &key, e);
+    code = place_write_atomic(c->tls_cert, &cert, e);
+    return code ? code : place_write_atomic(c->tls_key, &key, e);
 }
 
 /* ---- The steps ---- */
 
-static bool checks_others(const struct cert_renewal *r)
+static bool should_check_other_members(const struct cert_renewal *r)
 {
-    if (!r->data.is_running && !r->force) {
+    if (!r->data_state.raftd_runs && !r->force) {
         ctl_warn("join", "raftd does not run here, so it is unknown whether the other members are "
                          "ready for this step. Give it to them, too, before you start raftd");
     }
-    return r->data.is_running && !r->force;
+    return r->data_state.raftd_runs && !r->force;
 }
 
 static int enable_tls(const struct cert_renewal *r, struct ctl_error *e)
 {
-    const char *socket = r->ctl->socket;
+    const char *socket = r->ctl->socket_path;
     struct host_files *host = NULL;
-    int code = check_address(r, e);
+    int code = check_address_matches(r, e);
 
-    code = code ? code : certificate_check_time(&r->in->cert, e);
-    code = code || !checks_others(r) ? code : trust_check_trusted(r->ctl, &r->issuers, e);
+    code = code ? code : certificate_check_time(&r->invitation->cert, e);
+    code = code || !should_check_other_members(r)
+               ? code
+               : trust_check_all_trust_ca(r->ctl, &r->issuers, e);
     if (code) {
         return code;
     }
     code = host_files_open(r->ctl, r->inv, &host, e);
-    code = code ? code : host_files_add_tls(host, r->in, e);
+    code = code ? code : host_files_add_tls(host, r->invitation, e);
     host_files_close(host);
-    r->ctl->socket = socket;
+    r->ctl->socket_path = socket;
     return code;
 }
 
-static int renew(const struct cert_renewal *r, struct ctl_error *e)
+static int renew_certificate(const struct cert_renewal *r, struct ctl_error *e)
 {
     const bool keeps_signer =
-        certificate_issuers(&r->cert, &r->ca, NULL).ids[0] == r->issuers.ids[0];
+        certificate_issuers(&r->old_cert, &r->old_ca, NULL).ids[0] == r->issuers.ids[0];
     int code = check_certificate(r, e);
 
-    if (code == 0 && !keeps_signer && checks_others(r)) {
-        code = trust_check_trusted(r->ctl, &r->issuers, e);
+    if (code == 0 && !keeps_signer && should_check_other_members(r)) {
+        code = trust_check_all_trust_ca(r->ctl, &r->issuers, e);
     }
-    return code ? code : write_files(r, e);
+    return code ? code : replace_cert_and_key(r, e);
 }
 
 static int write_ca_file(const struct cert_renewal *r, const struct buf *before,
                          struct ctl_error *e)
 {
     struct buf all = BUF_INIT;
-    const struct place_content content = {
+    const struct file_write_request content = {
         .bytes = &all, .permissions = {geteuid(), getegid(), 0644}, .keeps_permissions = true};
 
     if (before) {
         buf_put(&all, before->data, before->size);
         buf_put_str(&all, all.size && all.data[all.size - 1] != '\n' ? "\n" : "");
     }
-    buf_put(&all, r->signer.data, r->signer.size);
-    const int code = place_write(r->config.tls_ca, &content, e);
+    buf_put(&all, r->signer_cert.data, r->signer_cert.size);
+    const int code = place_write_atomic(r->config.tls_ca, &content, e);
     buf_done(&all);
     return code;
 }
 
 static int add_trusted_ca(const struct cert_renewal *r, struct ctl_error *e)
 {
-    if (certificate_is_signed_by(&r->in->cert, &r->ca)) {
+    if (certificate_is_signed_by(&r->invitation->cert, &r->old_ca)) {
         return 0;
     }
-    const int code = check_address(r, e);
-    return code ? code : write_ca_file(r, &r->ca, e);
+    const int code = check_address_matches(r, e);
+    return code ? code : write_ca_file(r, &r->old_ca, e);
 }
 
 static int require_tls(const struct cert_renewal *r, struct ctl_error *e)
 {
     struct settings_plan *plan = mem_zalloc(sizeof *plan);
-    int code = plan_open(r->path, plan, e);
+    int code = plan_open(r->config_path, plan, e);
 
     if (code == 0) {
         plan_set(plan, "tls", "optional", "no");
@@ -261,38 +263,38 @@ static int refuse_without_certificate(const struct cert_renewal *r, struct ctl_e
     return ctl_fail(e, -RD_ENOT_READY,
                     "%s has no certificate of this CA yet. Nothing was changed. First give "
                     "raftctl join the output of: raftctl invite %" PRIu32 " --renew",
-                    r->who, r->in->id);
+                    r->member_label, r->invitation->id);
 }
 
 /* Makes the member trust only the CA that signed the invitation's certificate, and require TLS. If
  * that is an intermediate CA, its root is removed from the file too. */
-static int trust_only(const struct cert_renewal *r, struct ctl_error *e)
+static int trust_only_new_ca(const struct cert_renewal *r, struct ctl_error *e)
 {
-    if (!certificate_is_signed_by(&r->cert, &r->signer)) {
+    if (!certificate_is_signed_by(&r->old_cert, &r->signer_cert)) {
         return refuse_without_certificate(r, e);
     }
-    int code = checks_others(r) ? trust_check_renewed(r->ctl, &r->issuers, e) : 0;
+    int code = should_check_other_members(r) ? trust_check_all_renewed(r->ctl, &r->issuers, e) : 0;
     code = code ? code : write_ca_file(r, NULL, e);
     return code || !r->config.tls_optional ? code : require_tls(r, e);
 }
 
-static int take_step(struct cert_renewal *r, struct ctl_error *e)
+static int apply_invitation_step(struct cert_renewal *r, struct ctl_error *e)
 {
     static int (*const steps[INVITATION_KINDS])(const struct cert_renewal *, struct ctl_error *) = {
-        [INVITATION_RENEWAL] = renew,
+        [INVITATION_RENEWAL] = renew_certificate,
         [INVITATION_TRUST] = add_trusted_ca,
-        [INVITATION_TRUST_ONLY] = trust_only};
-    const int lock = host_files_lock(r->config.tls_key, e);
-    int code = lock < 0 ? lock : read_files(r, e);
+        [INVITATION_TRUST_ONLY] = trust_only_new_ca};
+    const int lock = host_files_lock_dir(r->config.tls_key, e);
+    int code = lock < 0 ? lock : read_tls_files(r, e);
 
-    code = code ? code : steps[r->in->kind](r, e);
+    code = code ? code : steps[r->invitation->kind](r, e);
     fd_close(lock);
     return code;
 }
 
 /* ---- raftd ---- */
 
-static bool lists_tls(const json_t *keys)
+static bool has_tls_setting(const json_t *keys)
 {
     ANSWER_FOREACH (key, keys) {
         if (json_is_string(key) && strncmp(json_string_value(key), "tls.", strlen("tls.")) == 0) {
@@ -302,11 +304,11 @@ static bool lists_tls(const json_t *keys)
     return false;
 }
 
-static int reload(struct cert_renewal *r, struct ctl_error *e)
+static int request_raftd_reload(struct cert_renewal *r, struct ctl_error *e)
 {
     const struct admin_request req = {.timeout_ms = (uint32_t)r->ctl->timeout_ms};
     struct ctl_error why;
-    json_t *answer = command_query(r->ctl, "reload", req, &why);
+    json_t *answer = command_request_by_name(r->ctl, "reload", req, &why);
 
     if (!answer) {
         return ctl_fail(e, why.code,
@@ -314,54 +316,56 @@ static int reload(struct cert_renewal *r, struct ctl_error *e)
                         "Correct that, and run raftctl reload",
                         why.message);
     }
-    r->is_reloaded = !lists_tls(json_object_get(answer, "needs_restart"));
+    r->has_raftd_reloaded = !has_tls_setting(json_object_get(answer, "needs_restart"));
     json_decref(answer);
     return 0;
 }
 
 static void put_result(const struct cert_renewal *r, struct buf *out)
 {
-    if (r->in->kind == INVITATION_RENEWAL) {
-        buf_printf(out, "%s has a new certificate, ", r->who);
-        certificate_describe(&r->in->cert, out);
+    if (r->invitation->kind == INVITATION_RENEWAL) {
+        buf_printf(out, "%s has a new certificate, ", r->member_label);
+        certificate_describe(&r->invitation->cert, out);
     } else {
-        buf_printf(out, "%s trusts %s", r->who,
-                   r->in->kind == INVITATION_TRUST ? "this CA, too"
-                                                   : "only this CA, and requires TLS");
+        buf_printf(out, "%s trusts %s", r->member_label,
+                   r->invitation->kind == INVITATION_TRUST ? "this CA, too"
+                                                           : "only this CA, and requires TLS");
     }
-    buf_put_str(out, r->is_reloaded       ? ".\nraftd uses it now."
-                     : r->data.is_running ? ".\nraftd will use it after a restart."
-                                          : ".\nraftd does not run, and will use it at its start.");
+    buf_put_str(out, r->has_raftd_reloaded ? ".\nraftd uses it now."
+                     : r->data_state.raftd_runs
+                         ? ".\nraftd will use it after a restart."
+                         : ".\nraftd does not run, and will use it at its start.");
 }
 
 /* Returns true if the renewal has changed a file or a setting. A member without TLS had no files,
  * so it always counts as changed. */
-static bool is_changed(const struct cert_renewal *r)
+static bool has_changed_files(const struct cert_renewal *r)
 {
     const struct config *c = &r->config;
 
-    return !host_files_has_bytes(c->tls_cert, &r->cert) ||
-           !host_files_has_bytes(c->tls_key, &r->key) || !host_files_has_bytes(c->tls_ca, &r->ca) ||
-           (c->tls_optional && r->in->kind == INVITATION_TRUST_ONLY);
+    return !host_files_content_equals(c->tls_cert, &r->old_cert) ||
+           !host_files_content_equals(c->tls_key, &r->old_key) ||
+           !host_files_content_equals(c->tls_ca, &r->old_ca) ||
+           (c->tls_optional && r->invitation->kind == INVITATION_TRUST_ONLY);
 }
 
-static int print(const struct cert_renewal *r, struct ctl_error *e)
+static int print_renewal_result(const struct cert_renewal *r, struct ctl_error *e)
 {
     struct buf out = BUF_INIT;
 
-    if (r->ctl->json) {
-        struct jw j = jw_open(&out);
-        jw_bool(&j, "changed", is_changed(r));
-        jw_bool(&j, "renewed", r->in->kind == INVITATION_RENEWAL);
-        jw_str(&j, "cluster", r->in->cluster);
-        jw_u64(&j, "id", r->in->id);
+    if (r->ctl->prints_json) {
+        struct jw j = jw_begin_object(&out);
+        jw_bool(&j, "changed", has_changed_files(r));
+        jw_bool(&j, "renewed", r->invitation->kind == INVITATION_RENEWAL);
+        jw_str(&j, "cluster", r->invitation->cluster);
+        jw_u64(&j, "id", r->invitation->id);
         jw_str_or_null(&j, "cert", r->config.tls_cert);
-        jw_bool(&j, "reloaded", r->is_reloaded);
+        jw_bool(&j, "reloaded", r->has_raftd_reloaded);
         jw_object_end(&j);
     } else {
         put_result(r, &out);
     }
-    return ctl_print_line(&out, e);
+    return ctl_print_line_and_free(&out, e);
 }
 
 /* ---- The command ---- */
@@ -374,60 +378,61 @@ static bool lacks_identity(const char *path)
     struct ctl_error ignored;
     const bool lacks =
         plan_open(path, plan, &ignored) == 0 &&
-        !plan_get(plan, "node", "id", TYPED_WORD).value[0] &&
-        access(plan_get(plan, "tls", "cert", TYPED_TEXT | TYPED_PATH).value, F_OK) != 0;
+        !plan_get_current(plan, "node", "id", TYPED_WORD).value[0] &&
+        access(plan_get_current(plan, "tls", "cert", TYPED_TEXT | TYPED_PATH).value, F_OK) != 0;
 
     plan_done(plan);
     mem_free(plan);
     return lacks;
 }
 
-static int load(struct cert_renewal *r, struct ctl_error *e)
+static int load_and_check_node(struct cert_renewal *r, struct ctl_error *e)
 {
     int code = node_config_load(r->inv, &r->config, e);
 
-    if (code && !lacks_identity(r->path)) {
+    if (code && !lacks_identity(r->config_path)) {
         return code;
     }
     node_config_use_socket(r->ctl, r->inv, &r->config);
-    code = check_identity(r, e);
-    code = code ? code : node_data_inspect(r->ctl, r->config.data_dir, &r->data, e);
-    return code ? code : check_data(r, e);
+    code = check_invitation_is_for_node(r, e);
+    code = code ? code : node_data_inspect(r->ctl, r->config.data_dir, &r->data_state, e);
+    return code ? code : check_has_member_data(r, e);
 }
 
-static int apply(struct cert_renewal *r, struct ctl_error *e)
+static int apply_renewal(struct cert_renewal *r, struct ctl_error *e)
 {
-    int code = load(r, e);
+    int code = load_and_check_node(r, e);
 
-    r->issuers = certificate_issuers(&r->in->cert, &r->in->ca, &r->signer);
+    r->issuers = certificate_issuers(&r->invitation->cert, &r->invitation->ca, &r->signer_cert);
     if (code == 0 && r->config.tls_cert[0]) {
-        code = take_step(r, e);
+        code = apply_invitation_step(r, e);
     } else if (code == 0) {
-        code =
-            r->in->kind == INVITATION_RENEWAL ? enable_tls(r, e) : refuse_without_certificate(r, e);
+        code = r->invitation->kind == INVITATION_RENEWAL ? enable_tls(r, e)
+                                                         : refuse_without_certificate(r, e);
     }
-    return code || !r->data.is_running ? code : reload(r, e);
+    return code || !r->data_state.raftd_runs ? code : request_raftd_reload(r, e);
 }
 
-static int run(struct ctl *ctl, const struct invocation *inv, const struct invitation *in,
-               bool prints, struct ctl_error *e)
+static int run_renewal(struct ctl *ctl, const struct invocation *inv, const struct invitation *in,
+                       bool prints, struct ctl_error *e)
 {
     struct cert_renewal *r = mem_zalloc(sizeof *r);
-    const char *socket = ctl->socket;
+    const char *socket = ctl->socket_path;
 
     r->ctl = ctl;
     r->inv = inv;
-    r->in = in;
-    r->force = inv->set[OPT_FORCE];
-    r->path = node_config_path(inv);
-    (void)snprintf(r->who, sizeof r->who, "%s", human_node_text(in->id, in->name).text);
-    int code = apply(r, e);
-    code = code || !prints ? code : print(r, e);
-    ctl->socket = socket; /* it may point into the configuration */
-    secret_done(&r->cert);
-    secret_done(&r->key);
-    secret_done(&r->ca);
-    buf_done(&r->signer);
+    r->invitation = in;
+    r->force = inv->given[OPT_FORCE];
+    r->config_path = node_config_path(inv);
+    (void)snprintf(r->member_label, sizeof r->member_label, "%s",
+                   human_name_with_id(in->id, in->name).text);
+    int code = apply_renewal(r, e);
+    code = code || !prints ? code : print_renewal_result(r, e);
+    ctl->socket_path = socket; /* it may point into the configuration */
+    secret_done(&r->old_cert);
+    secret_done(&r->old_key);
+    secret_done(&r->old_ca);
+    buf_done(&r->signer_cert);
     mem_free(r);
     return code;
 }
@@ -435,11 +440,11 @@ static int run(struct ctl *ctl, const struct invocation *inv, const struct invit
 int renewal_apply_and_print(struct ctl *ctl, const struct invocation *inv,
                             const struct invitation *in, struct ctl_error *e)
 {
-    return run(ctl, inv, in, true, e);
+    return run_renewal(ctl, inv, in, true, e);
 }
 
 int renewal_apply(struct ctl *ctl, const struct invocation *inv, const struct invitation *in,
                   struct ctl_error *e)
 {
-    return run(ctl, inv, in, false, e);
+    return run_renewal(ctl, inv, in, false, e);
 }

@@ -21,18 +21,18 @@
 
 int plan_open(const char *path, struct settings_plan *out, struct ctl_error *e)
 {
-    int code = secret_read_file(path, &out->before);
+    int code = secret_read_file(path, &out->old_text);
 
     out->path = path;
-    out->exists = code != -ENOENT;
-    if (code && out->exists) {
+    out->file_exists = code != -ENOENT;
+    if (code && out->file_exists) {
         return ctl_fail(e, code == -EACCES ? -RD_EPERMISSION : -RD_EINVALID,
                         "cannot read %s: %s. Correct that, or name another file with --config",
                         path, err_text(code));
     }
-    buf_put(&out->after, buf_str(&out->before), out->before.size);
-    if (!out->exists) {
-        buf_put_str(&out->after, NEW_FILE);
+    buf_put(&out->new_text, buf_str(&out->old_text), out->old_text.size);
+    if (!out->file_exists) {
+        buf_put_str(&out->new_text, NEW_FILE);
     }
     return 0;
 }
@@ -42,67 +42,70 @@ void plan_done(struct settings_plan *p)
     for (uint32_t i = 0; i < p->changes_count; i++) {
         mem_free(p->changes[i]);
     }
-    secret_done(&p->before);
-    buf_done(&p->after);
-    buf_done(&p->written);
+    secret_done(&p->old_text);
+    buf_done(&p->new_text);
+    buf_done(&p->changes_text);
     buf_done(&p->conflicts);
 }
 
 /* Returns a setting from the file's text or the environment. It cannot use config_load(), because
  * before the changes, a file may lack its id, or ask for HTTPS without a certificate. */
-struct setting plan_get(const struct settings_plan *p, const char *section, const char *key,
-                        unsigned how)
+struct setting plan_get_current(const struct settings_plan *p, const char *section, const char *key,
+                                unsigned how)
 {
     struct setting s = {0};
     struct buf typed = BUF_INIT;
-    const unsigned line = conf_text_get(&p->before, section, key, &typed);
+    const unsigned line = conf_text_get(&p->old_text, section, key, &typed);
 
-    (void)snprintf(s.place, sizeof s.place, "RAFTD_%s_%s", section, key);
-    for (char *c = s.place; *c; c++) {
+    (void)snprintf(s.origin, sizeof s.origin, "RAFTD_%s_%s", section, key);
+    for (char *c = s.origin; *c; c++) {
         *c = (char)toupper((unsigned char)*c);
     }
-    const char *variable = getenv(s.place);       /* NOLINT(concurrency-mt-unsafe): one thread */
+    const char *variable = getenv(s.origin);      /* NOLINT(concurrency-mt-unsafe): one thread */
     const char *value = variable ? variable : ""; /* raftd takes it literally, unless it is empty */
     s.is_in_file = line != 0;
     s.is_given = line || *value;
     if (line) {
-        (void)snprintf(s.place, sizeof s.place, "line %u", line);
+        (void)snprintf(s.origin, sizeof s.origin, "line %u", line);
         (void)buf_str(&typed);
-        value = typed_read((char *)typed.data, how, NULL);
+        value = typed_extract_value((char *)typed.data, how, NULL);
     }
     (void)snprintf(s.value, sizeof s.value, "%s", value);
     buf_done(&typed);
     return s;
 }
 
-void plan_assume(struct settings_plan *p, const char *section, const char *key, const char *value)
+void plan_set_without_writing(struct settings_plan *p, const char *section, const char *key,
+                              const char *value)
 {
     struct buf change = BUF_INIT;
 
     rd_assert(p->changes_count < PLAN_CHANGES_MAX);
     buf_printf(&change, "%s.%s=", section, key);
-    typed_write(value, &change);
+    typed_put_quoted_if_needed(value, &change);
     p->changes[p->changes_count++] = mem_strdup(buf_str(&change));
     buf_done(&change);
 }
 
 void plan_set(struct settings_plan *p, const char *section, const char *key, const char *value)
 {
-    const struct setting old = plan_get(p, section, key, TYPED_TEXT);
+    const struct setting old = plan_get_current(p, section, key, TYPED_TEXT);
 
-    plan_assume(p, section, key, value);
+    plan_set_without_writing(p, section, key, value);
     if (strcmp(old.value, value) != 0 || !old.is_in_file) {
-        conf_text_set(&p->after, section, key, value);
-        buf_printf(&p->written, "%s[%s] %s = %s", p->written.size ? "; " : "", section, key, value);
+        conf_text_set(&p->new_text, section, key, value);
+        buf_printf(&p->changes_text, "%s[%s] %s = %s", p->changes_text.size ? "; " : "", section,
+                   key, value);
     }
 }
 
-void plan_persist_variable(struct settings_plan *p, const char *section, const char *key)
+void plan_persist_env_variable(struct settings_plan *p, const char *section, const char *key)
 {
-    const struct setting given = plan_get(p, section, key, TYPED_TEXT);
+    const struct setting given = plan_get_current(p, section, key, TYPED_TEXT);
     struct buf planned = BUF_INIT;
 
-    if (given.is_given && !given.is_in_file && !conf_text_get(&p->after, section, key, &planned)) {
+    if (given.is_given && !given.is_in_file &&
+        !conf_text_get(&p->new_text, section, key, &planned)) {
         plan_set(p, section, key, given.value);
     }
     buf_done(&planned);
@@ -111,19 +114,19 @@ void plan_persist_variable(struct settings_plan *p, const char *section, const c
 void plan_set_default(struct settings_plan *p, const char *section, const char *key,
                       const char *value)
 {
-    if (plan_get(p, section, key, TYPED_TEXT).is_given) {
-        plan_persist_variable(p, section, key);
+    if (plan_get_current(p, section, key, TYPED_TEXT).is_given) {
+        plan_persist_env_variable(p, section, key);
     } else {
         plan_set(p, section, key, value);
     }
 }
 
-void plan_conflict(struct settings_plan *p, const char *name, const struct setting *s,
-                   const char *why, ...)
+void plan_add_conflict(struct settings_plan *p, const char *name, const struct setting *s,
+                       const char *why, ...)
 {
     va_list args;
 
-    buf_printf(&p->conflicts, "%s%s (%s) is '%s', ", p->conflicts.size ? "; " : "", name, s->place,
+    buf_printf(&p->conflicts, "%s%s (%s) is '%s', ", p->conflicts.size ? "; " : "", name, s->origin,
                s->value);
     va_start(args, why);
     buf_vprintf(&p->conflicts, why, args);
@@ -138,17 +141,17 @@ int plan_check(struct settings_plan *p, struct ctl_error *e)
                         p->path, buf_str(&p->conflicts));
     }
     /* The changes are passed as overrides, so that an error names the lines of the present file. */
-    return node_config_read(p->exists ? p->path : "/dev/null", (const char *const *)p->changes,
-                            p->changes_count, &p->config, e);
+    return node_config_load_path(p->file_exists ? p->path : "/dev/null",
+                                 (const char *const *)p->changes, p->changes_count, &p->config, e);
 }
 
-static void count_cb(void *arg, const struct config_option_info *info)
+static void count_changed_setting(void *arg, const struct config_option_info *info)
 {
     (void)info;
     ++*(unsigned *)arg;
 }
 
-static int verify_draft(const void *arg, const char *draft, struct ctl_error *e)
+static int verify_new_config_file(const void *arg, const char *draft, struct ctl_error *e)
 {
     const struct settings_plan *p = arg;
     struct config *loaded = mem_zalloc(sizeof *loaded);
@@ -157,7 +160,7 @@ static int verify_draft(const void *arg, const char *draft, struct ctl_error *e)
     int code = config_load(draft, NULL, 0, loaded, &errors, NULL);
 
     if (code == 0) {
-        config_each_change(&p->config, loaded, count_cb, &differences);
+        config_each_changed_option(&p->config, loaded, count_changed_setting, &differences);
     }
     if (code || differences) {
         code = ctl_fail(e, -RD_EINVALID,
@@ -172,11 +175,11 @@ static int verify_draft(const void *arg, const char *draft, struct ctl_error *e)
 
 int plan_write(struct settings_plan *p, struct ctl_error *e)
 {
-    const struct place_content content = {.bytes = &p->after,
-                                          .permissions = {geteuid(), getegid(), 0644},
-                                          .keeps_permissions = true,
-                                          .verify = verify_draft,
-                                          .arg = p};
+    const struct file_write_request content = {.bytes = &p->new_text,
+                                               .permissions = {geteuid(), getegid(), 0644},
+                                               .keeps_permissions = true,
+                                               .verify = verify_new_config_file,
+                                               .verify_arg = p};
 
-    return p->written.size ? place_write(p->path, &content, e) : 0;
+    return p->changes_text.size ? place_write_atomic(p->path, &content, e) : 0;
 }

@@ -10,6 +10,7 @@ void details_move_cursor(const json_t *overview, struct view *view);
 
 /* Returns the lines with the details and the history of the selected lock. The caller frees the
  * picture. */
-struct picture details_of(const struct scene *scene, const struct view_cursor *cursor);
+struct styled_lines details_render_lock(const struct layout_input *scene,
+                                        const struct view_cursor *cursor);
 
 #endif

@@ -15,62 +15,64 @@
 
 /* Returns true if the change was caused by this node being stopped, started, paused or removed, so
  * that the other members may still have had a leader. */
-static bool was_away(const json_t *change)
+static bool was_this_node_offline(const json_t *change)
 {
-    return answer_is(change, "cause", "started") || answer_is(change, "cause", "stopped") ||
-           answer_is(change, "cause", "paused") || answer_is(change, "cause", "removed");
+    return answer_text_equals(change, "cause", "started") ||
+           answer_text_equals(change, "cause", "stopped") ||
+           answer_text_equals(change, "cause", "paused") ||
+           answer_text_equals(change, "cause", "removed");
 }
 
-static void leader_cell(struct table *t, const json_t *answer, const json_t *change,
-                        bool for_scripts)
+static void add_leader_cell(struct table *t, const json_t *answer, const json_t *change,
+                            bool for_scripts)
 {
     const char *name = answer_text(change, "leader_name");
     uint64_t id = answer_number(change, "leader", 0);
 
     if (!id) {
-        table_cell(t, was_away(change) ? "unknown" : "none");
+        table_add_cell(t, was_this_node_offline(change) ? "unknown" : "none");
     } else if (for_scripts) {
-        table_cell(t, "%" PRIu64, id);
+        table_add_cell(t, "%" PRIu64, id);
     } else {
-        table_cell(t, "%s", answer_label_in(answer, id, name).text);
+        table_add_cell(t, "%s", answer_find_member_label(answer, id, name).text);
     }
 }
 
 /* Adds the cell with the reason for a change of leader. For scripts, it also has the leader's name,
  * because the leader's column has only the id. */
-static void reason_cell(struct table *t, const json_t *change, bool for_scripts)
+static void add_reason_cell(struct table *t, const json_t *change, bool for_scripts)
 {
     const char *name = for_scripts ? answer_text(change, "leader_name") : NULL;
 
     if (name) {
-        table_cell(t, "%s; %s leads", answer_or_dash(change, "reason"), name);
+        table_add_cell(t, "%s; %s leads", answer_text_or_dash(change, "reason"), name);
     } else {
-        table_cell(t, "%s", answer_or_dash(change, "reason"));
+        table_add_cell(t, "%s", answer_text_or_dash(change, "reason"));
     }
 }
 
 /* ---- Tables ---- */
 
-static void fill_members(const json_t *overview, const json_t *rows, struct table *t)
+static void fill_member_table(const json_t *overview, const json_t *rows, struct table *t)
 {
     status_fill_member_table(json_object_get(overview, "status"), rows, t);
 }
 
 enum { LEASE_ID, LEASE_TTL, LEASE_KEYS, LEASE_LOCK, LEASE_HOLDER };
 
-static void fill_leases(const json_t *overview, const json_t *rows, struct table *t)
+static void fill_lease_table(const json_t *overview, const json_t *rows, struct table *t)
 {
     static const char *const heads[] = {"LEASE", "TTL", "KEYS", "LOCK", "HOLDER", NULL};
     const json_t *locks = list_rows(&lists[LIST_LOCKS], overview);
 
-    table_heads(t, heads);
+    table_add_headings(t, heads);
     ANSWER_FOREACH (lease, rows) {
-        const json_t *lock = cell_find_row(locks, "lease", json_object_get(lease, "lease"));
-        cell_bytes(t, lease, "lease");
+        const json_t *lock = find_row_by_field(locks, "lease", json_object_get(lease, "lease"));
+        cell_add_escaped_field(t, lease, "lease");
         answer_duration_cell(t, lease, "ttl_ms");
         answer_number_cell(t, lease, "keys");
-        cell_bytes(t, lock, "name");
-        cell_bytes(t, lock, "value");
+        cell_add_escaped_field(t, lock, "name");
+        cell_add_escaped_field(t, lock, "value");
     }
 }
 
@@ -78,106 +80,113 @@ enum { CHANGE_TIME, CHANGE_TERM, CHANGE_LEADER, CHANGE_GAP, CHANGE_REASON };
 
 /* Fills the table of leadership changes. Today's date is left out only for `top`, whose answer has
  * a status. */
-static void fill_history(const json_t *answer, const json_t *rows, bool for_scripts,
-                         struct table *t)
+static void fill_leader_history_table(const json_t *answer, const json_t *rows, bool for_scripts,
+                                      struct table *t)
 {
     static const char *const heads[] = {"TIME", "TERM", "LEADER", "GAP", "REASON", NULL};
     uint64_t now_ms = json_object_get(answer, "status") ? answer_number(answer, "now_ms", 0) : 0;
 
-    table_heads(t, heads);
+    table_add_headings(t, heads);
     ANSWER_FOREACH (change, rows) {
-        table_cell(t, "%s", human_time_text(answer_number(change, "at_ms", 0), now_ms).text);
+        table_add_cell(t, "%s", human_time_text(answer_number(change, "at_ms", 0), now_ms).text);
         answer_number_cell(t, change, "term");
-        leader_cell(t, answer, change, for_scripts);
+        add_leader_cell(t, answer, change, for_scripts);
         answer_duration_cell(t, change, "gap_ms");
-        reason_cell(t, change, for_scripts);
+        add_reason_cell(t, change, for_scripts);
     }
 }
 
-static void fill_changes(const json_t *overview, const json_t *rows, struct table *t)
+static void fill_top_history_table(const json_t *overview, const json_t *rows, struct table *t)
 {
-    fill_history(overview, rows, false, t);
+    fill_leader_history_table(overview, rows, false, t);
 }
 
 #define ORDERS(...) ((const struct list_order[]){__VA_ARGS__, {0}})
 
-const struct list lists[LIST_COUNT] = {
+const struct overview_list lists[LIST_COUNT] = {
     [LIST_MEMBERS] = {.title = "Members",
-                      .field = "members",
-                      .orders = ORDERS({"name", NULL, false}, {"id", "id", false},
-                                       {"lag", "lag", true}, {"contact", "contact_ms", true}),
-                      .table = {.cut_to = {[MEMBER_NAME] = 20},
-                                .droppable = {MEMBER_ADDRESS, MEMBER_VERSION, MEMBER_CONTACT,
-                                              MEMBER_DISK, MEMBER_LAG}},
-                      .fill = fill_members},
+                      .rows_field = "members",
+                      .sort_orders = ORDERS({"name", NULL, false}, {"id", "id", false},
+                                            {"lag", "lag", true}, {"contact", "contact_ms", true}),
+                      .table_template = {.truncation_width = {[MEMBER_NAME] = 20},
+                                         .droppable_columns = {MEMBER_ADDRESS, MEMBER_VERSION,
+                                                               MEMBER_CONTACT, MEMBER_DISK,
+                                                               MEMBER_LAG}},
+                      .fill_table = fill_member_table},
     [LIST_LOCKS] = {.title = "Locks",
-                    .field = "locks",
-                    .is_replicated = true,
-                    .count_field = "locks_count",
-                    .partial_field = "locks_partial",
-                    .orders = ORDERS({"state", "state", false}, {"name", "name", false},
-                                     {"member", "member", false}, {"holder", "value", false},
-                                     {"since", "since_ms", true}, {"waiting", "waiting", true},
-                                     {"fence", "fence", true}),
-                    .fill = locks_fill},
+                    .rows_field = "locks",
+                    .is_stale_without_leader = true,
+                    .total_count_field = "locks_count",
+                    .partial_count_flag_field = "locks_partial",
+                    .sort_orders = ORDERS({"state", "state", false}, {"name", "name", false},
+                                          {"member", "member", false}, {"holder", "value", false},
+                                          {"since", "since_ms", true}, {"waiting", "waiting", true},
+                                          {"fence", "fence", true}),
+                    .fill_table = locks_fill_table},
     [LIST_LEASES] = {.title = "Leases",
-                     .field = "leases",
-                     .is_replicated = true,
-                     .count_field = "leases_count",
-                     .orders = ORDERS({"id", NULL, false}, {"TTL", "ttl_ms", true},
-                                      {"keys", "keys", true}),
-                     .table = {.right = {[LEASE_TTL] = true, [LEASE_KEYS] = true},
-                               .cut_to = {[LEASE_LOCK] = 18, [LEASE_HOLDER] = 18},
-                               .keeps_ends = true,
-                               .droppable = {LEASE_HOLDER}},
-                     .fill = fill_leases},
-    [LIST_HISTORY] = {.title = "History",
-                      .field = "history",
-                      .orders = ORDERS({"time", NULL, true}),
-                      .table = {.right = {[CHANGE_TERM] = true, [CHANGE_GAP] = true},
-                                .cut_to = {[CHANGE_LEADER] = 22, [CHANGE_REASON] = 45},
-                                .droppable = {CHANGE_GAP, CHANGE_TERM}},
-                      .fill = fill_changes},
+                     .rows_field = "leases",
+                     .is_stale_without_leader = true,
+                     .total_count_field = "leases_count",
+                     .sort_orders = ORDERS({"id", NULL, false}, {"TTL", "ttl_ms", true},
+                                           {"keys", "keys", true}),
+                     .table_template = {.right_aligned = {[LEASE_TTL] = true, [LEASE_KEYS] = true},
+                                        .truncation_width = {[LEASE_LOCK] = 18,
+                                                             [LEASE_HOLDER] = 18},
+                                        .truncates_in_middle = true,
+                                        .droppable_columns = {LEASE_HOLDER}},
+                     .fill_table = fill_lease_table},
+    [LIST_HISTORY] =
+        {.title = "History",
+         .rows_field = "history",
+         .sort_orders = ORDERS({"time", NULL, true}),
+         .table_template = {.right_aligned = {[CHANGE_TERM] = true, [CHANGE_GAP] = true},
+                            .truncation_width = {[CHANGE_LEADER] = 22, [CHANGE_REASON] = 45},
+                            .droppable_columns = {CHANGE_GAP, CHANGE_TERM}},
+         .fill_table = fill_top_history_table},
 };
 
-const json_t *list_rows(const struct list *l, const json_t *overview)
+const json_t *list_rows(const struct overview_list *l, const json_t *overview)
 {
     bool in_status = l == &lists[LIST_MEMBERS];
 
-    return json_object_get(in_status ? json_object_get(overview, "status") : overview, l->field);
+    return json_object_get(in_status ? json_object_get(overview, "status") : overview,
+                           l->rows_field);
 }
 
-static json_t *locks_by_name(const json_t *overview, bool is_short)
+static json_t *locks_sorted_by_name(const json_t *overview, bool is_short)
 {
-    json_t *rows = locks_rows(overview);
+    json_t *rows = locks_collect_rows(overview);
 
     if (is_short) {
-        locks_demote_abandoned(rows);
+        locks_rank_abandoned_lower(rows);
     }
-    json_t *by_name = list_sorted(rows, list_order(&lists[LIST_LOCKS], LIST_LOCKS_BY_NAME), false);
+    json_t *by_name =
+        list_sort_rows(rows, list_get_sort_order(&lists[LIST_LOCKS], LIST_LOCKS_BY_NAME), false);
     json_decref(rows);
     return by_name;
 }
 
-json_t *list_ordered(const struct list *l, const json_t *overview, uint32_t order, bool reversed,
-                     bool is_short)
+json_t *list_sorted_overview_rows(const struct overview_list *l, const json_t *overview,
+                                  uint32_t order, bool reversed, bool is_short)
 {
     if (l != &lists[LIST_LOCKS] && l != &lists[LIST_MEMBERS]) {
-        return list_sorted(list_rows(l, overview), list_order(l, order), reversed);
+        return list_sort_rows(list_rows(l, overview), list_get_sort_order(l, order), reversed);
     }
-    json_t *by_name = l == &lists[LIST_LOCKS] ? locks_by_name(overview, is_short)
+    json_t *by_name = l == &lists[LIST_LOCKS] ? locks_sorted_by_name(overview, is_short)
                                               : status_sort_members(list_rows(l, overview));
-    json_t *sorted = list_sorted(by_name, list_order(l, order), reversed);
+    json_t *sorted = list_sort_rows(by_name, list_get_sort_order(l, order), reversed);
 
     json_decref(by_name);
     return sorted;
 }
 
-bool list_put_count(const struct list *l, const json_t *overview, struct buf *out)
+bool list_put_count(const struct overview_list *l, const json_t *overview, struct buf *out)
 {
     size_t rows = json_array_size(list_rows(l, overview));
-    uint64_t count = l->count_field ? answer_number(overview, l->count_field, rows) : rows;
-    bool partial = l->partial_field && answer_is_true(overview, l->partial_field);
+    uint64_t count =
+        l->total_count_field ? answer_number(overview, l->total_count_field, rows) : rows;
+    bool partial =
+        l->partial_count_flag_field && answer_is_true(overview, l->partial_count_flag_field);
 
     if (l == &lists[LIST_LOCKS]) {
         rows += json_array_size(json_object_get(overview, "free_locks"));
@@ -190,72 +199,75 @@ bool list_put_count(const struct list *l, const json_t *overview, struct buf *ou
     return count > rows || partial;
 }
 
-void list_put(const struct list *l, const json_t *overview, const json_t *rows, size_t columns,
-              struct buf *out)
+void list_put_table(const struct overview_list *l, const json_t *overview, const json_t *rows,
+                    size_t columns, struct buf *out)
 {
-    struct table t = l->table;
+    struct table t = l->table_template;
 
     t.width_max = columns;
-    l->fill(overview, rows, &t);
-    table_end(&t, out);
+    l->fill_table(overview, rows, &t);
+    table_render_and_free(&t, out);
 }
 
-void list_put_history(const json_t *answer, const json_t *changes, bool for_scripts,
-                      struct buf *out)
+void list_put_leader_history(const json_t *answer, const json_t *changes, bool for_scripts,
+                             struct buf *out)
 {
-    struct table t = lists[LIST_HISTORY].table;
+    struct table t = lists[LIST_HISTORY].table_template;
 
-    fill_history(answer, changes, for_scripts, &t);
-    table_end(&t, out);
+    fill_leader_history_table(answer, changes, for_scripts, &t);
+    table_render_and_free(&t, out);
 }
 
 /* ---- Sorting ---- */
 
-const struct list_order *list_order(const struct list *l, uint32_t number)
+const struct list_order *list_get_sort_order(const struct overview_list *l, uint32_t number)
 {
     uint32_t count = 1;
 
-    while (l->orders[count].name) {
+    while (l->sort_orders[count].name) {
         count++;
     }
-    return &l->orders[number % count];
+    return &l->sort_orders[number % count];
 }
 
-struct rank {
+struct row_sort_key {
     const char *text;
     uint64_t number;
-    size_t index; /* keeps equal rows in place from one picture to the next */
+    size_t original_index; /* keeps equal rows in place from one picture to the next */
 };
 
-static int compare(const void *first, const void *second)
+static int compare_sort_keys(const void *first, const void *second)
 {
-    const struct rank *a = first;
-    const struct rank *b = second;
+    const struct row_sort_key *a = first;
+    const struct row_sort_key *b = second;
     int by_text = strverscmp(a->text, b->text);
 
     if (a->number != b->number) {
         return a->number < b->number ? -1 : 1;
     }
-    return by_text ? by_text : (a->index > b->index) - (a->index < b->index);
+    return by_text
+               ? by_text
+               : (a->original_index > b->original_index) - (a->original_index < b->original_index);
 }
 
-json_t *list_sorted(const json_t *rows, const struct list_order *order, bool reversed)
+json_t *list_sort_rows(const json_t *rows, const struct list_order *order, bool reversed)
 {
     size_t count = json_array_size(rows);
-    struct rank *ranks = mem_alloc((count + 1) * sizeof *ranks);
+    struct row_sort_key *ranks = mem_alloc((count + 1) * sizeof *ranks);
     json_t *sorted = json_array();
 
     for (size_t i = 0; i < count; i++) {
         const json_t *row = json_array_get(rows, i);
-        uint64_t number = order->field ? answer_number(row, order->field, 0) : i;
-        ranks[i] = (struct rank){.text = order->field ? answer_or_dash(row, order->field) : "",
-                                 .number = order->descending ? UINT64_MAX - number : number,
-                                 .index = i};
+        uint64_t number = order->sort_field ? answer_number(row, order->sort_field, 0) : i;
+        ranks[i] = (struct row_sort_key){
+            .text = order->sort_field ? answer_text_or_dash(row, order->sort_field) : "",
+            .number = order->descending ? UINT64_MAX - number : number,
+            .original_index = i};
     }
-    qsort(ranks, count, sizeof *ranks, compare);
+    qsort(ranks, count, sizeof *ranks, compare_sort_keys);
     for (size_t i = 0; i < count; i++) {
-        (void)json_array_append(sorted,
-                                json_array_get(rows, ranks[reversed ? count - 1 - i : i].index));
+        (void)json_array_append(
+            sorted, json_array_get(rows, ranks[reversed ? count - 1 - i : i].original_index));
     }
     mem_free(ranks);
     return sorted;

@@ -25,8 +25,8 @@ enum { BEHIND_HELD = HELD + 1, LAST_RANK }; /* further ranks for sorting by stat
 
 /* Troubles are in capitals, which stand out also without colours. */
 static const struct {
-    const char *flag;
-    const char *word;
+    const char *json_flag;
+    const char *display_word;
     const char *meaning;
 } states[STATES] = {
     [ABANDONED] = {"abandoned", "NO HOLDER", "the service does not run, and its queue is empty"},
@@ -55,64 +55,64 @@ static bool is_held(const json_t *row)
 
 /* Returns true if the lock is in this state. The states without a flag come from the record of the
  * lock's service. */
-static bool is_in(const json_t *row, int state)
+static bool is_lock_in_state(const json_t *row, int state)
 {
     const json_t *record = json_object_get(row, "record");
 
-    if (states[state].flag) {
-        return has_flag(row, states[state].flag);
+    if (states[state].json_flag) {
+        return has_flag(row, states[state].json_flag);
     }
     return is_held(row) && (state == FAILED ? service_has_failed(record)
-                                            : answer_is(record, "state", "unconfirmed"));
+                                            : answer_text_equals(record, "state", "unconfirmed"));
 }
 
-static int state_from(const json_t *row, int first)
+static int first_state_from(const json_t *row, int first)
 {
     for (int state = first; state < HELD; state++) {
-        if (is_in(row, state)) {
+        if (is_lock_in_state(row, state)) {
             return state;
         }
     }
     return is_held(row) ? HELD : FREE;
 }
 
-static int state_of(const json_t *row)
+static int most_urgent_state(const json_t *row)
 {
-    return state_from(row, 0);
+    return first_state_from(row, 0);
 }
 
-enum style lock_style(const json_t *row)
+enum line_style lock_row_style(const json_t *row)
 {
-    int state = state_of(row);
+    int state = most_urgent_state(row);
 
     return state <= FLAPPING ? STYLE_FAULTY : state < HELD ? STYLE_DOUBTFUL : STYLE_PLAIN;
 }
 
-static void add_rows(json_t *all, const json_t *rows)
+static void add_rows_with_state_rank(json_t *all, const json_t *rows)
 {
     for (size_t i = 0; i < json_array_size(rows); i++) {
         json_t *row = json_copy(json_array_get(rows, i));
-        int state = state_of(row);
+        int state = most_urgent_state(row);
         (void)json_object_set_new(row, "state", json_integer(state == FREE ? LAST_RANK : state));
         (void)json_array_append_new(all, row);
     }
 }
 
-json_t *locks_rows(const json_t *answer)
+json_t *locks_collect_rows(const json_t *answer)
 {
     json_t *all = json_array();
 
-    add_rows(all, json_object_get(answer, "locks"));
-    add_rows(all, json_object_get(answer, "free_locks"));
+    add_rows_with_state_rank(all, json_object_get(answer, "locks"));
+    add_rows_with_state_rank(all, json_object_get(answer, "free_locks"));
     return all;
 }
 
-void locks_demote_abandoned(json_t *rows)
+void locks_rank_abandoned_lower(json_t *rows)
 {
     json_t *newest = NULL;
 
     ANSWER_FOREACH (row, rows) {
-        if (state_of(row) != ABANDONED) {
+        if (most_urgent_state(row) != ABANDONED) {
             continue;
         }
         (void)json_object_set_new(row, "state", json_integer(BEHIND_HELD));
@@ -128,12 +128,12 @@ uint32_t locks_count_in_use(const json_t *rows)
     uint32_t count = 0;
 
     ANSWER_FOREACH (row, rows) {
-        count += state_of(row) != FREE;
+        count += most_urgent_state(row) != FREE;
     }
     return count;
 }
 
-static uint64_t count_flagged(const json_t *rows, const char *flag)
+static uint64_t count_locks_with_flag(const json_t *rows, const char *flag)
 {
     uint64_t count = 0;
 
@@ -145,8 +145,8 @@ static uint64_t count_flagged(const json_t *rows, const char *flag)
 
 /* Appends a phrase such as "db, web and 3 more are flapping" for the locks that have `flag`. It
  * names as many as fit into a short line. */
-static void put_trouble(const json_t *rows, const char *flag, uint64_t count,
-                        const char *const verbs[2], struct buf *out)
+static void put_locks_with_problem(const json_t *rows, const char *flag, uint64_t count,
+                                   const char *const verbs[2], struct buf *out)
 {
     enum { NAMES_BYTES = 36 };
     size_t begin = out->size;
@@ -158,7 +158,7 @@ static void put_trouble(const json_t *rows, const char *flag, uint64_t count,
             continue;
         }
         buf_put_str(out, named ? ", " : "");
-        cell_put_bytes(json_array_get(rows, i), "name", out);
+        cell_put_escaped_field(json_array_get(rows, i), "name", out);
         if (count > 1 && out->size > begin + NAMES_BYTES) {
             out->size = before;
             break;
@@ -172,7 +172,7 @@ static void put_trouble(const json_t *rows, const char *flag, uint64_t count,
     buf_printf(out, " %s", verbs[count > 1]);
 }
 
-void locks_put_troubles(const json_t *answer, struct buf *out)
+void locks_put_problem_overview(const json_t *answer, struct buf *out)
 {
     static const char *const verbs[][2] = {[ABANDONED] = {"has no holder", "have no holder"},
                                            [STUCK] = {"is stuck", "are stuck"},
@@ -180,15 +180,15 @@ void locks_put_troubles(const json_t *answer, struct buf *out)
                                            [FLAPPING] = {"is flapping", "are flapping"},
                                            [PAUSED] = {"is paused", "are paused"},
                                            [NO_STANDBY] = {"has no standby", "have no standby"}};
-    json_t *rows = locks_rows(answer);
+    json_t *rows = locks_collect_rows(answer);
     size_t begin = out->size;
 
     for (int state = 0; state <= NO_STANDBY; state++) {
-        const uint64_t count = count_flagged(rows, states[state].flag);
+        const uint64_t count = count_locks_with_flag(rows, states[state].json_flag);
 
         if (count) {
             buf_put_str(out, out->size > begin ? "; " : "");
-            put_trouble(rows, states[state].flag, count, verbs[state], out);
+            put_locks_with_problem(rows, states[state].json_flag, count, verbs[state], out);
         }
     }
     json_decref(rows);
@@ -198,9 +198,10 @@ void locks_put_troubles(const json_t *answer, struct buf *out)
 
 /* Appends a member's name, or else its id, or "?" if raftd does not know through which member a
  * client came. A duplicate name becomes "web#2", because scripts split a row at its blanks. */
-static void put_member(const json_t *answer, const json_t *id, struct buf *out)
+static void put_member_name(const json_t *answer, const json_t *id, struct buf *out)
 {
-    const struct answer_name m = answer_name_in(answer, (uint64_t)json_integer_value(id), NULL);
+    const struct answer_member_name m =
+        answer_find_member_name(answer, (uint64_t)json_integer_value(id), NULL);
 
     terminal_put_safe(out, !json_is_integer(id) ? "?" : m.text ? m.text : "");
     if (json_is_integer(id) && (!m.text || m.has_namesake)) {
@@ -210,19 +211,19 @@ static void put_member(const json_t *answer, const json_t *id, struct buf *out)
 
 /* Appends the members that wait in a lock's queue, separated by `comma`. `mark` follows each
  * candidate that is not ready, or differs from the holder. */
-static void put_queue(const json_t *answer, const json_t *row, const char *comma, const char *mark,
-                      struct buf *out)
+static void put_waiting_members(const json_t *answer, const json_t *row, const char *comma,
+                                const char *mark, struct buf *out)
 {
     const json_t *line = json_object_get(row, "waiting_members");
     size_t count = json_array_size(line);
 
     for (size_t i = 0; i < count; i++) {
         json_t *place = json_integer((json_int_t)i + 1);
-        const bool is_marked = cell_find_row(json_object_get(row, "unready"), "place", place) ||
-                               cell_find_row(json_object_get(row, "differing"), "place", place);
+        const bool is_marked = find_row_by_field(json_object_get(row, "unready"), "place", place) ||
+                               find_row_by_field(json_object_get(row, "differing"), "place", place);
 
         buf_put_str(out, i ? comma : "");
-        put_member(answer, json_array_get(line, i), out);
+        put_member_name(answer, json_array_get(line, i), out);
         buf_put_str(out, is_marked ? mark : "");
         json_decref(place);
     }
@@ -231,13 +232,13 @@ static void put_queue(const json_t *answer, const json_t *row, const char *comma
     }
 }
 
-static void put_host(const json_t *answer, const json_t *host, const char *state, const char *label,
-                     struct buf *out)
+static void put_host_state_line(const json_t *answer, const json_t *host, const char *state,
+                                const char *label, struct buf *out)
 {
     const char *why = answer_text(host, "why");
 
     buf_put_str(out, label);
-    put_member(answer, json_object_get(host, "member"), out);
+    put_member_name(answer, json_object_get(host, "member"), out);
     terminal_printf(out, " is %s%s%s\n", state, why ? ": " : "", why ? why : "");
 }
 
@@ -247,30 +248,31 @@ void lock_put_pause_line(const json_t *answer, const json_t *row, const char *la
     struct buf name = BUF_INIT;
 
     if (has_flag(row, "paused")) {
-        cell_put_name(row, &name);
+        cell_put_raw_lock_name(row, &name);
         buf_put_str(out, label);
-        holder_put_pause(row, cursor_over(name.data, name.size), answer_number(answer, "now_ms", 0),
-                         out);
+        holder_describe_lock_pause(row, cursor_over(name.data, name.size),
+                                   answer_number(answer, "now_ms", 0), out);
         buf_put_u8(out, '\n');
     }
     buf_done(&name);
 }
 
-static void put_labels(const json_t *answer, const json_t *record, const char *prefix,
-                       struct buf *out)
+static void put_instance_labels(const json_t *answer, const json_t *record, const char *prefix,
+                                struct buf *out)
 {
     struct buf labels = BUF_INIT;
 
-    service_put_labels(answer, record, "", &labels);
+    service_put_instance_labels(answer, record, "", &labels);
     if (labels.size) {
         buf_printf(out, "%slabels: %s\n", prefix, buf_str(&labels));
     }
     buf_done(&labels);
 }
 
-static void put_hosts(const json_t *answer, const json_t *row, const char *label, struct buf *out)
+static void put_lock_host_notes(const json_t *answer, const json_t *row, const char *label,
+                                struct buf *out)
 {
-    const int state = has_flag(row, "stuck") ? STUCK : state_from(row, STOPPING);
+    const int state = has_flag(row, "stuck") ? STUCK : first_state_from(row, STOPPING);
     const json_t *record = json_object_get(row, "record");
 
     if (service_has_failed(record) && json_is_object(json_object_get(record, "cause"))) {
@@ -279,107 +281,107 @@ static void put_hosts(const json_t *answer, const json_t *row, const char *label
         buf_put_u8(out, '\n');
     }
     if (state == DOWN) {
-        const char *why = is_held(row) ? answer_or_dash(row, "why") : "the lock has no holder";
+        const char *why = is_held(row) ? answer_text_or_dash(row, "why") : "the lock has no holder";
 
         buf_put_str(out, label);
         terminal_printf(out, "the service is down: %s\n", why);
     } else if (state == STUCK || (state <= STARTING && answer_text(row, "why"))) {
-        put_host(answer, row, states[state].flag, label, out);
+        put_host_state_line(answer, row, states[state].json_flag, label, out);
     }
     ANSWER_FOREACH (host, json_object_get(row, "unready")) {
-        const char *word = answer_or_dash(host, "state");
+        const char *word = answer_text_or_dash(host, "state");
 
-        put_host(answer, host, strcmp(word, "stuck") == 0 ? "stuck without the lock" : word, label,
-                 out);
+        put_host_state_line(
+            answer, host, strcmp(word, "stuck") == 0 ? "stuck without the lock" : word, label, out);
     }
     ANSWER_FOREACH (host, json_object_get(row, "differing")) {
-        put_host(answer, host, "the last resort", label, out);
+        put_host_state_line(answer, host, "the last resort", label, out);
     }
-    put_labels(answer, record, label, out);
+    put_instance_labels(answer, record, label, out);
     if (json_object_get(row, "preferred")) {
         buf_put_str(out, label);
-        put_member(answer, json_object_get(row, "preferred"), out);
+        put_member_name(answer, json_object_get(row, "preferred"), out);
         buf_put_str(out, " is preferred: it takes over after 30 s, or later if it has failed\n");
     }
 }
 
-void locks_put_hosts(const json_t *answer, const json_t *rows, struct buf *out)
+void locks_put_host_notes(const json_t *answer, const json_t *rows, struct buf *out)
 {
     for (size_t i = 0; i < json_array_size(rows); i++) {
         struct buf label = BUF_INIT;
 
-        cell_put_bytes(json_array_get(rows, i), "name", &label);
+        cell_put_escaped_field(json_array_get(rows, i), "name", &label);
         buf_put_str(&label, ": ");
         lock_put_pause_line(answer, json_array_get(rows, i), buf_str(&label), out);
-        put_hosts(answer, json_array_get(rows, i), buf_str(&label), out);
+        put_lock_host_notes(answer, json_array_get(rows, i), buf_str(&label), out);
         buf_done(&label);
     }
 }
 
-static void member_cell(struct table *t, const json_t *answer, const json_t *row)
+static void add_holder_member_cell(struct table *t, const json_t *answer, const json_t *row)
 {
     struct buf text = BUF_INIT;
 
     if (is_held(row)) {
-        put_member(answer, json_object_get(row, "member"), &text);
+        put_member_name(answer, json_object_get(row, "member"), &text);
     }
-    cell_take(t, &text);
+    cell_add_and_free(t, &text);
 }
 
 /* ---- The table ---- */
 
 /* Adds the cell with a lock's state. A trouble is shown together with what the holder is doing. */
-static void state_cell(struct table *t, const json_t *answer, const json_t *row)
+static void add_state_cell(struct table *t, const json_t *answer, const json_t *row)
 {
-    int state = state_of(row), phase = state_from(row, TROUBLES);
+    int state = most_urgent_state(row), phase = first_state_from(row, TROUBLES);
     bool has_both = state != phase && phase < HELD && (state != STUCK || phase == EVICTED);
 
     (void)answer;
-    table_cell(t, "%s%s%s", states[state].word, has_both ? "," : "",
-               has_both ? states[phase].word : "");
+    table_add_cell(t, "%s%s%s", states[state].display_word, has_both ? "," : "",
+                   has_both ? states[phase].display_word : "");
 }
 
 /* Adds the cell with the members that wait for the lock. Candidates are flagged with "!" only in
- * the table for people, which is the one with `keeps_ends`. */
-static void next_cell(struct table *t, const json_t *answer, const json_t *row)
+ * the table for people, which is the one with `truncates_in_middle`. */
+static void add_queue_cell(struct table *t, const json_t *answer, const json_t *row)
 {
     struct buf text = BUF_INIT;
 
-    put_queue(answer, row, ",", t->keeps_ends ? "!" : "", &text);
-    cell_take(t, &text);
+    put_waiting_members(answer, row, ",", t->truncates_in_middle ? "!" : "", &text);
+    cell_add_and_free(t, &text);
 }
 
-static void out_cell(struct table *t, const json_t *answer, const json_t *row)
+static void add_outside_queue_cell(struct table *t, const json_t *answer, const json_t *row)
 {
     struct buf text = BUF_INIT;
 
     ANSWER_FOREACH (host, json_object_get(row, "unready")) {
         if (!answer_number(host, "place", 0)) {
             buf_put_str(&text, text.size ? "," : "");
-            put_member(answer, json_object_get(host, "member"), &text);
+            put_member_name(answer, json_object_get(host, "member"), &text);
         }
     }
-    cell_take(t, &text);
+    cell_add_and_free(t, &text);
 }
 
-static void units_cell(struct table *t, const json_t *answer, const json_t *row)
+static void add_units_cell(struct table *t, const json_t *answer, const json_t *row)
 {
     const json_t *units = json_object_get(row, "units");
     const char *first = json_string_value(json_array_get(units, 0));
 
     (void)answer;
     if (first && json_array_size(units) > 1) {
-        table_cell(t, "%s,+%zu", first, json_array_size(units) - 1);
+        table_add_cell(t, "%s,+%zu", first, json_array_size(units) - 1);
     } else {
-        table_cell(t, "%s", first ? first : "-");
+        table_add_cell(t, "%s", first ? first : "-");
     }
 }
 
 /* Adds the cell that says since when the lock has its state, as a single word. For people, it has
  * only the time or only the date. */
-static void since_cell(struct table *t, const json_t *answer, const json_t *row)
+static void add_state_since_cell(struct table *t, const json_t *answer, const json_t *row)
 {
-    uint64_t now_ms = t->keeps_ends ? answer_number(answer, "now_ms", 0) : 0;
+    uint64_t now_ms = t->truncates_in_middle ? answer_number(answer, "now_ms", 0) : 0;
     uint64_t since_ms = answer_number(row, "since_ms", 0);
     struct human_text since = human_time_text(since_ms, now_ms);
     char *blank = strchr(since.text, ' ');
@@ -387,56 +389,70 @@ static void since_cell(struct table *t, const json_t *answer, const json_t *row)
     if (blank) {
         *blank = now_ms ? '\0' : 'T';
     }
-    table_cell(t, "%s%s", has_flag(row, "since_bound") ? "<" : "", since_ms ? since.text : "-");
+    table_add_cell(t, "%s%s", has_flag(row, "since_bound") ? "<" : "", since_ms ? since.text : "-");
 }
 
-enum column { NAME, STATE, MEMBER, HOLDER, SINCE, WAITING, NEXT, FENCE, TTL, LEASE, OUT, UNITS };
+enum lock_column {
+    NAME,
+    STATE,
+    MEMBER,
+    HOLDER,
+    SINCE,
+    WAITING,
+    NEXT,
+    FENCE,
+    TTL,
+    LEASE,
+    OUT,
+    UNITS
+};
 enum { COLUMNS = LEASE + 1 }; /* without those that only some lists have */
 
 /* A cell shows one field, or is made by a function of its own. */
 static const struct {
-    const char *head;
-    const char *field;
-    void (*show)(struct table *t, const json_t *row, const char *field);
-    void (*make)(struct table *t, const json_t *answer, const json_t *row);
+    const char *heading;
+    const char *json_field;
+    void (*add_field_cell)(struct table *t, const json_t *row, const char *field);
+    void (*add_computed_cell)(struct table *t, const json_t *answer, const json_t *row);
 } columns[] = {
-    [NAME] = {"LOCK", "name", cell_bytes, NULL},
-    [STATE] = {"STATE", NULL, NULL, state_cell},
-    [MEMBER] = {"MEMBER", NULL, NULL, member_cell},
-    [HOLDER] = {"HOLDER", "value", cell_bytes, NULL},
-    [SINCE] = {"SINCE", NULL, NULL, since_cell},
+    [NAME] = {"LOCK", "name", cell_add_escaped_field, NULL},
+    [STATE] = {"STATE", NULL, NULL, add_state_cell},
+    [MEMBER] = {"MEMBER", NULL, NULL, add_holder_member_cell},
+    [HOLDER] = {"HOLDER", "value", cell_add_escaped_field, NULL},
+    [SINCE] = {"SINCE", NULL, NULL, add_state_since_cell},
     [WAITING] = {"WAITING", "waiting", answer_number_cell, NULL},
-    [NEXT] = {"NEXT", NULL, NULL, next_cell},
+    [NEXT] = {"NEXT", NULL, NULL, add_queue_cell},
     [FENCE] = {"FENCE", "fence", answer_number_cell, NULL},
     [TTL] = {"TTL", "ttl_ms", answer_duration_cell, NULL},
-    [LEASE] = {"LEASE", "lease", cell_bytes, NULL},
-    [OUT] = {"OUT", NULL, NULL, out_cell},
-    [UNITS] = {"UNITS", NULL, NULL, units_cell},
+    [LEASE] = {"LEASE", "lease", cell_add_escaped_field, NULL},
+    [OUT] = {"OUT", NULL, NULL, add_outside_queue_cell},
+    [UNITS] = {"UNITS", NULL, NULL, add_units_cell},
 };
 
-static void fill(const json_t *answer, const json_t *rows, const enum column *order, size_t count,
-                 struct table *t)
+static void fill_lock_table(const json_t *answer, const json_t *rows, const enum lock_column *order,
+                            size_t count, struct table *t)
 {
     const char *heads[TABLE_COLUMNS_MAX + 1] = {0};
 
     for (size_t i = 0; i < count; i++) {
-        heads[i] = columns[order[i]].head;
-        t->right[i] = order[i] == WAITING || order[i] == FENCE || order[i] == TTL;
+        heads[i] = columns[order[i]].heading;
+        t->right_aligned[i] = order[i] == WAITING || order[i] == FENCE || order[i] == TTL;
     }
-    table_heads(t, heads);
+    table_add_headings(t, heads);
     for (size_t i = 0; i < json_array_size(rows) * count; i++) {
         const json_t *row = json_array_get(rows, i / count);
-        enum column c = order[i % count];
-        if (columns[c].field) {
-            columns[c].show(t, row, columns[c].field);
+        enum lock_column c = order[i % count];
+        if (columns[c].json_field) {
+            columns[c].add_field_cell(t, row, columns[c].json_field);
         } else {
-            columns[c].make(t, answer, row);
+            columns[c].add_computed_cell(t, answer, row);
         }
     }
 }
 
 /* Returns the index of a column in `order`, or 0 if the table lacks this column. */
-static uint8_t place_of(enum column column, const enum column *order, uint8_t count)
+static uint8_t column_position(enum lock_column column, const enum lock_column *order,
+                               uint8_t count)
 {
     uint8_t place = count - 1;
 
@@ -446,74 +462,76 @@ static uint8_t place_of(enum column column, const enum column *order, uint8_t co
     return place;
 }
 
-void locks_fill(const json_t *answer, const json_t *rows, struct table *t)
+void locks_fill_table(const json_t *answer, const json_t *rows, struct table *t)
 {
-    static const enum column spare[] = {LEASE, TTL,  FENCE, WAITING, UNITS,
-                                        SINCE, NEXT, OUT,   HOLDER};
-    enum column order[UNITS + 1] = {NAME,    STATE, MEMBER, HOLDER, SINCE,
-                                    WAITING, NEXT,  FENCE,  TTL,    LEASE};
+    static const enum lock_column spare[] = {LEASE, TTL,  FENCE, WAITING, UNITS,
+                                             SINCE, NEXT, OUT,   HOLDER};
+    enum lock_column order[UNITS + 1] = {NAME,    STATE, MEMBER, HOLDER, SINCE,
+                                         WAITING, NEXT,  FENCE,  TTL,    LEASE};
     uint8_t count = COLUMNS;
     size_t spared = 0;
 
-    *t = (struct table){.width_max = t->width_max,
-                        .cut_to = {[NAME] = 18, [MEMBER] = 12, [HOLDER] = 21, [NEXT] = 12},
-                        .keeps_ends = true};
-    if (count_flagged(rows, "unready")) {
+    *t =
+        (struct table){.width_max = t->width_max,
+                       .truncation_width = {[NAME] = 18, [MEMBER] = 12, [HOLDER] = 21, [NEXT] = 12},
+                       .truncates_in_middle = true};
+    if (count_locks_with_flag(rows, "unready")) {
         order[count++] = OUT;
     }
-    if (count_flagged(rows, "units")) {
-        t->cut_to[count] = 21;
+    if (count_locks_with_flag(rows, "units")) {
+        t->truncation_width[count] = 21;
         order[count++] = UNITS;
     }
     for (size_t i = 0; i < sizeof spare / sizeof *spare; i++) {
-        t->droppable[spared] = place_of(spare[i], order, count);
-        spared += t->droppable[spared] != 0;
+        t->droppable_columns[spared] = column_position(spare[i], order, count);
+        spared += t->droppable_columns[spared] != 0;
     }
-    fill(answer, rows, order, count, t);
+    fill_lock_table(answer, rows, order, count, t);
 }
 
-void locks_fill_for_scripts(const json_t *answer, const json_t *rows, struct table *t)
+void locks_fill_script_table(const json_t *answer, const json_t *rows, struct table *t)
 {
-    static const enum column order[] = {NAME,  HOLDER, FENCE, WAITING, TTL,
-                                        LEASE, MEMBER, SINCE, NEXT,    STATE};
+    static const enum lock_column order[] = {NAME,  HOLDER, FENCE, WAITING, TTL,
+                                             LEASE, MEMBER, SINCE, NEXT,    STATE};
 
-    fill(answer, rows, order, COLUMNS, t);
+    fill_lock_table(answer, rows, order, COLUMNS, t);
 }
 
 /* ---- One lock ---- */
 
-static void put_states(const json_t *row, struct buf *out)
+static void put_state_explanations(const json_t *row, struct buf *out)
 {
     const char *label = "state";
 
     for (int state = 0; state < HELD; state++) {
-        if (is_in(row, state) && (state != STARTING || !has_flag(row, "down"))) {
-            buf_printf(out, "%-10s%s: %s\n", label, states[state].word, states[state].meaning);
+        if (is_lock_in_state(row, state) && (state != STARTING || !has_flag(row, "down"))) {
+            buf_printf(out, "%-10s%s: %s\n", label, states[state].display_word,
+                       states[state].meaning);
             label = "";
         }
     }
     if (label[0]) {
-        buf_printf(out, "state     %s\n", states[state_of(row)].word);
+        buf_printf(out, "state     %s\n", states[most_urgent_state(row)].display_word);
     }
 }
 
-static void put_holder(const json_t *answer, const json_t *row, struct buf *out)
+static void put_holder_details(const json_t *answer, const json_t *row, struct buf *out)
 {
     buf_put_str(out, "member    ");
-    put_member(answer, json_object_get(row, "member"), out);
+    put_member_name(answer, json_object_get(row, "member"), out);
     buf_put_str(out, "\nholder    ");
-    cell_put_bytes(row, "value", out);
+    cell_put_escaped_field(row, "value", out);
     buf_printf(out, "\nfence     %" PRIu64 ", ", answer_number(row, "fence", 0));
     if (json_object_get(row, "lease")) {
         buf_put_str(out, "lease ");
-        cell_put_bytes(row, "lease", out);
+        cell_put_escaped_field(row, "lease", out);
         buf_put_str(out, ", ");
     }
     buf_printf(out, "TTL %s\nwaiting   %" PRIu64 "%s",
                human_duration_text(answer_number(row, "ttl_ms", 0)).text,
                answer_number(row, "waiting", 0),
                json_array_size(json_object_get(row, "waiting_members")) ? ": " : "");
-    put_queue(answer, row, ", ", "!", out);
+    put_waiting_members(answer, row, ", ", "!", out);
     buf_put_u8(out, '\n');
 }
 
@@ -533,7 +551,7 @@ void lock_put_details(const json_t *answer, const json_t *row, struct buf *out)
     uint64_t now_ms = answer_number(answer, "now_ms", 0);
     uint64_t since_ms = answer_number(row, "since_ms", 0);
 
-    put_states(row, out);
+    put_state_explanations(row, out);
     lock_put_pause_line(answer, row, "          ", out);
     if (has_flag(row, "flapping")) {
         buf_printf(out, "recent    holders %" PRIu64 ", failures %" PRIu64 " in 10 minutes\n",
@@ -546,18 +564,18 @@ void lock_put_details(const json_t *answer, const json_t *row, struct buf *out)
                    has_flag(row, "since_bound") ? ", or earlier" : "");
     }
     if (is_held(row)) {
-        put_holder(answer, row, out);
+        put_holder_details(answer, row, out);
     }
     put_units(row, out);
-    put_hosts(answer, row, "host      ", out);
+    put_lock_host_notes(answer, row, "host      ", out);
 }
 
-static void gap_cell(struct table *t, const json_t *change)
+static void add_holder_gap_cell(struct table *t, const json_t *change)
 {
     uint64_t longest = answer_number(change, "gap_max_ms", 0);
 
     if (longest) {
-        table_cell(t, "<=%s", human_duration_text(longest).text);
+        table_add_cell(t, "<=%s", human_duration_text(longest).text);
     } else {
         answer_duration_cell(t, change, "gap_ms");
     }
@@ -565,34 +583,34 @@ static void gap_cell(struct table *t, const json_t *change)
 
 enum { CHANGE_TIME, CHANGE_MEMBER, CHANGE_HOLDER, CHANGE_FENCE, CHANGE_GAP, CHANGE_REASON };
 
-void lock_fill_history(const json_t *answer, const json_t *changes, struct table *t)
+void lock_fill_history_table(const json_t *answer, const json_t *changes, struct table *t)
 {
     static const char *const heads[] = {"TIME", "MEMBER", "HOLDER", "FENCE", "GAP", "REASON", NULL};
     /* As in the history of leadership, only `top` leaves out the date of today. */
     uint64_t now_ms = json_object_get(answer, "status") ? answer_number(answer, "now_ms", 0) : 0;
 
-    *t =
-        (struct table){.width_max = t->width_max,
-                       .right = {[CHANGE_FENCE] = true, [CHANGE_GAP] = true},
-                       .cut_to = {[CHANGE_MEMBER] = 10, [CHANGE_HOLDER] = 14, [CHANGE_REASON] = 38},
-                       .keeps_ends = true,
-                       .droppable = {CHANGE_FENCE, CHANGE_HOLDER, CHANGE_GAP}};
-    table_heads(t, heads);
+    *t = (struct table){
+        .width_max = t->width_max,
+        .right_aligned = {[CHANGE_FENCE] = true, [CHANGE_GAP] = true},
+        .truncation_width = {[CHANGE_MEMBER] = 10, [CHANGE_HOLDER] = 14, [CHANGE_REASON] = 38},
+        .truncates_in_middle = true,
+        .droppable_columns = {CHANGE_FENCE, CHANGE_HOLDER, CHANGE_GAP}};
+    table_add_headings(t, heads);
     ANSWER_FOREACH (change, changes) {
-        table_cell(t, "%s", human_time_text(answer_number(change, "at_ms", 0), now_ms).text);
+        table_add_cell(t, "%s", human_time_text(answer_number(change, "at_ms", 0), now_ms).text);
         if (has_flag(change, "held")) {
             struct buf member = BUF_INIT;
-            put_member(answer, json_object_get(change, "member"), &member);
-            cell_take(t, &member);
+            put_member_name(answer, json_object_get(change, "member"), &member);
+            cell_add_and_free(t, &member);
         } else {
-            table_cell(t, "none");
+            table_add_cell(t, "none");
         }
-        cell_bytes(t, change, "value");
+        cell_add_escaped_field(t, change, "value");
         answer_number_cell(t, change, "fence");
-        gap_cell(t, change);
+        add_holder_gap_cell(t, change);
         struct buf reason = BUF_INIT;
-        terminal_put_safe(&reason, answer_or_dash(change, "reason"));
-        service_put_output(json_object_get(change, "failure"), ", ", &reason);
-        cell_take(t, &reason);
+        terminal_put_safe(&reason, answer_text_or_dash(change, "reason"));
+        service_put_script_output(json_object_get(change, "failure"), ", ", &reason);
+        cell_add_and_free(t, &reason);
     }
 }

@@ -4,7 +4,7 @@
 
 #include "client/answer.h"
 
-void rates_take(struct rates *r, const json_t *overview)
+void rates_add_sample(struct rates *r, const json_t *overview)
 {
     const json_t *process = json_object_get(json_object_get(overview, "status"), "process");
     const json_t *counts = json_object_get(overview, "counts");
@@ -13,18 +13,19 @@ void rates_take(struct rates *r, const json_t *overview)
                                      answer_number(counts, "writes", 0),
                                      answer_number(counts, "reads", 0)};
 
-    if (now.uptime_ms < last.uptime_ms || now.writes < last.writes || now.reads < last.reads) {
-        r->count = 0;
+    if (now.uptime_ms < last.uptime_ms || now.total_writes < last.total_writes ||
+        now.total_reads < last.total_reads) {
+        r->sample_count = 0;
     } else if (now.uptime_ms == last.uptime_ms) {
         return;
     }
     memmove(r->samples + 1, r->samples, sizeof r->samples - sizeof now);
     r->samples[0] = now;
-    r->count += r->count < RATES_SAMPLES;
-    if (r->count > 1) {
-        const struct rates_sample *first = &r->samples[r->count - 1];
+    r->sample_count += r->sample_count < RATES_SAMPLES;
+    if (r->sample_count > 1) {
+        const struct rates_sample *first = &r->samples[r->sample_count - 1];
         double seconds = (double)(now.uptime_ms - first->uptime_ms) / 1000;
-        r->writes = (double)(now.writes - first->writes) / seconds;
-        r->reads = (double)(now.reads - first->reads) / seconds;
+        r->writes_per_s = (double)(now.total_writes - first->total_writes) / seconds;
+        r->reads_per_s = (double)(now.total_reads - first->total_reads) / seconds;
     }
 }

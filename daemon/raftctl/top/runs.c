@@ -12,7 +12,7 @@
 #include "raftctl/top/cells.h"
 
 /* Adds the cell with a run's start time. It is in UTC, like the periods of jobs. */
-static void time_cell(struct table *t, const json_t *run)
+static void add_start_time_cell(struct table *t, const json_t *run)
 {
     const time_t seconds = (time_t)(answer_number(run, "began_ms", 0) / 1000);
     char text[32] = "-";
@@ -21,40 +21,40 @@ static void time_cell(struct table *t, const json_t *run)
     if (gmtime_r(&seconds, &utc)) {
         (void)strftime(text, sizeof text, "%F %T UTC", &utc);
     }
-    table_cell(t, "%s", text);
+    table_add_cell(t, "%s", text);
 }
 
-static void status_cell(struct table *t, const json_t *run)
+static void add_run_status_cell(struct table *t, const json_t *run)
 {
-    const char *state = answer_or_dash(run, "state");
+    const char *state = answer_text_or_dash(run, "state");
     const uint64_t status = answer_number(run, "status", 0);
 
     if (strcmp(state, "died") == 0) {
-        table_cell(t, "unknown: its host or raftctl died");
+        table_add_cell(t, "unknown: its host or raftctl died");
     } else if (status) {
-        table_cell(t, "%s (exit %" PRIu64 ")",
-                   strcmp(state, "not_started") == 0 ? "not started" : state, status);
+        table_add_cell(t, "%s (exit %" PRIu64 ")",
+                       strcmp(state, "not_started") == 0 ? "not started" : state, status);
     } else {
-        table_cell(t, "%s", state);
+        table_add_cell(t, "%s", state);
     }
 }
 
-static void put_row(struct table *t, const json_t *run)
+static void add_job_run_row(struct table *t, const json_t *run)
 {
-    cell_bytes(t, run, "name");
-    cell_bytes(t, run, "host");
-    time_cell(t, run);
+    cell_add_escaped_field(t, run, "name");
+    cell_add_escaped_field(t, run, "host");
+    add_start_time_cell(t, run);
     answer_duration_cell(t, run, "took_ms");
-    status_cell(t, run);
+    add_run_status_cell(t, run);
 }
 
-static void render(const struct command_result *r, struct buf *out)
+static void render_job_runs(const struct command_result *r, struct buf *out)
 {
     static const char *const heads[] = {"NAME", "HOST", "STARTED", "TOOK", "STATUS", NULL};
     const json_t *runs = json_object_get(r->answer, "runs");
     struct table t = {0};
 
-    if (r->inv->set[OPT_FORGET]) {
+    if (r->inv->given[OPT_FORGET]) {
         buf_put_str(out, "the last run is forgotten: the next timer runs the job\n");
         return;
     }
@@ -62,27 +62,30 @@ static void render(const struct command_result *r, struct buf *out)
         buf_put_str(out, "no run is recorded\n");
         return;
     }
-    table_heads(&t, heads);
+    table_add_headings(&t, heads);
     for (size_t i = 0; i < (runs ? json_array_size(runs) : 1); i++) {
-        put_row(&t, runs ? json_array_get(runs, i) : r->answer);
+        add_job_run_row(&t, runs ? json_array_get(runs, i) : r->answer);
     }
-    table_end(&t, out);
+    table_render_and_free(&t, out);
     if (answer_is_true(r->answer, "more")) {
         ctl_note(r->ctl, "there are more jobs than one answer holds: ask for the others by NAME");
     }
 }
 
-static int fill(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
+static int fill_job_runs_request(const struct invocation *inv, struct admin_request *req,
+                                 struct ctl_error *e)
 {
     (void)snprintf(req->command, sizeof req->command, "%s",
-                   inv->set[OPT_FORGET] ? "forget-run" : "last-run");
-    return inv->args_count ? lock_name_read(inv->args[0], &req->key, e) : 0;
+                   inv->given[OPT_FORGET] ? "forget-run" : "last-run");
+    return inv->args_count ? lock_name_parse(inv->args[0], &req->key, e) : 0;
 }
 
-int runs_show(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+int job_runs_show_or_forget(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
-    const struct command plain = {
-        .name = inv->command->name, .needs = inv->command->needs, .fill = fill, .render = render};
+    const struct command plain = {.name = inv->command->name,
+                                  .permission = inv->command->permission,
+                                  .fill_request = fill_job_runs_request,
+                                  .render_answer = render_job_runs};
     struct invocation asked = *inv;
 
     asked.command = &plain;

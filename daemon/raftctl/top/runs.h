@@ -4,6 +4,6 @@
 
 #include "client/command.h"
 
-run_fn runs_show;
+run_fn job_runs_show_or_forget;
 
 #endif

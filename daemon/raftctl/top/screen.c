@@ -49,7 +49,7 @@ static void catch_signals(void)
     }
 }
 
-static void release_signals(void)
+static void restore_signal_handlers(void)
 {
     for (size_t i = 0; i < SIGNALS; i++) {
         (void)sigaction(signals[i], &usual_actions[i], NULL);
@@ -59,10 +59,10 @@ static void release_signals(void)
 
 /* Restores the terminal, and lets the caught signal have its usual effect. Returns when a stopped
  * process continues. */
-static void obey_signal(void)
+static void restore_terminal_and_reraise(void)
 {
     (void)endwin();
-    release_signals();
+    restore_signal_handlers();
     (void)raise(caught);
     caught = 0;
     catch_signals();
@@ -73,8 +73,8 @@ static void obey_signal(void)
 
 /* Yellow letters are unreadable on a light terminal, so warnings set both colours. */
 static const struct {
-    short letters, ground;
-    attr_t with_colour, without_colour;
+    short foreground, background;
+    attr_t colour_attributes, monochrome_attributes;
 } style_attributes[STYLE_COUNT] = {
     [STYLE_PLAIN] = {DEFAULT_COLOUR, DEFAULT_COLOUR, A_NORMAL, A_NORMAL},
     [STYLE_BAR] = {DEFAULT_COLOUR, DEFAULT_COLOUR, A_REVERSE, A_REVERSE},
@@ -116,8 +116,8 @@ bool screen_open(void)
     coloured =
         terminal_has_colour() && has_colors() && start_color() == OK && use_default_colors() == OK;
     for (int style = STYLE_PLAIN + 1; coloured && style < STYLE_COUNT; style++) {
-        (void)init_pair((short)style, style_attributes[style].letters,
-                        style_attributes[style].ground);
+        (void)init_pair((short)style, style_attributes[style].foreground,
+                        style_attributes[style].background);
     }
     return true;
 }
@@ -129,7 +129,7 @@ void screen_close(void)
         delscreen(screen);
         screen = NULL;
     }
-    release_signals();
+    restore_signal_handlers();
 }
 
 void screen_size(uint32_t *columns, uint32_t *rows)
@@ -138,12 +138,13 @@ void screen_size(uint32_t *columns, uint32_t *rows)
     *rows = (uint32_t)LINES;
 }
 
-static void show_line(int row, const struct picture_line *line)
+static void draw_line(int row, const struct styled_line *line)
 {
-    enum style style = line->style;
+    enum line_style style = line->style;
 
-    bkgdset(' ' | (coloured ? style_attributes[style].with_colour | (attr_t)COLOR_PAIR((int)style)
-                            : style_attributes[style].without_colour));
+    bkgdset(' ' |
+            (coloured ? style_attributes[style].colour_attributes | (attr_t)COLOR_PAIR((int)style)
+                      : style_attributes[style].monochrome_attributes));
     (void)move(row, 0);
     (void)clrtoeol();
     for (const char *text = line->text; *text;) {
@@ -153,17 +154,17 @@ static void show_line(int row, const struct picture_line *line)
     bkgdset(' ');
 }
 
-void screen_show(const struct picture *p)
+void screen_draw(const struct styled_lines *p)
 {
     for (uint32_t i = 0; i < p->count; i++) {
-        show_line((int)i, &p->lines[i]);
+        draw_line((int)i, &p->lines[i]);
     }
     (void)refresh();
 }
 
 /* ---- Input ---- */
 
-static void press(int key, struct view *view)
+static void handle_key_press(int key, struct view *view)
 {
     static const int special[][2] = {
         {KEY_UP, VIEW_UP},           {KEY_DOWN, VIEW_DOWN},  {KEY_PPAGE, VIEW_PAGE_UP},
@@ -177,7 +178,7 @@ static void press(int key, struct view *view)
     if (key == CTRL_L || key == KEY_RESIZE) {
         (void)clearok(curscr, TRUE);
     }
-    view_press(view, key);
+    view_handle_key(view, key);
 }
 
 /* Returns the next key, or ERR. An escape sequence that ncurses does not know is returned as the
@@ -199,27 +200,28 @@ static int read_key(void)
     return key;
 }
 
-bool screen_wait(int fd, uint64_t ms, struct view *view)
+bool screen_wait_and_handle_keys(int fd, uint64_t ms, struct view *view)
 {
     struct pollfd fds[] = {{.fd = STDIN_FILENO, .events = POLLIN}, {.fd = fd, .events = POLLIN}};
     const struct timespec limit = {(time_t)(ms / 1000), (long)(ms % 1000) * 1000000};
     bool interrupted = ppoll(fds, 2, &limit, &usual_mask) < 0;
 
     if (caught) {
-        obey_signal();
+        restore_terminal_and_reraise();
     }
     if (!interrupted && !fds[0].revents) {
         return false;
     }
-    view->quit = fds[0].revents & ~POLLIN;
-    while (!view->quit) {
+    view->should_quit = fds[0].revents & ~POLLIN;
+    while (!view->should_quit) {
         errno = 0;
         int key = read_key();
         if (key == ERR) {
-            view->quit = errno == EIO; /* the shell has ended, and the terminal is not ours */
+            view->should_quit =
+                errno == EIO; /* the shell has ended, and the terminal is not ours */
             break;
         }
-        press(key, view);
+        handle_key_press(key, view);
     }
     return true;
 }

@@ -6,7 +6,7 @@
 #include "client/command.h"
 
 run_fn top_run;
-fill_fn fill_history;
+fill_fn fill_history_request;
 render_fn render_locks, render_history;
 
 #endif

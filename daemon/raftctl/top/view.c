@@ -34,7 +34,7 @@ const char view_help[] =
     "  TTL         a lease expires if it is not renewed for this time\n"
     "  GAP         time between the heartbeats of two leaders, or without a holder\n";
 
-bool view_has_locks(const struct view *v)
+bool view_shows_lock_list(const struct view *v)
 {
     return v->page == 0 || v->page == LIST_LOCKS + 1;
 }
@@ -42,9 +42,9 @@ bool view_has_locks(const struct view *v)
 static void show_page(struct view *v, int page)
 {
     v->page = (uint32_t)page % PAGES;
-    v->help = v->details = false;
-    v->scroll = 0;
-    v->moved = 0;
+    v->shows_help = v->shows_lock_details = false;
+    v->list_scroll_offset = 0;
+    v->pending_row_move = 0;
 }
 
 static void turn_page(struct view *v, int by)
@@ -52,75 +52,76 @@ static void turn_page(struct view *v, int by)
     show_page(v, (int)v->page + PAGES + by);
 }
 
-static int within(int number, int low, int high)
+static int clamp_int(int number, int low, int high)
 {
     return number < low ? low : number > high ? high : number;
 }
 
 static void scroll_lines(struct view *v, int by)
 {
-    if (v->help || v->details) {
-        v->text_scroll = (uint32_t)within((int)v->text_scroll + by, 0, FAR);
+    if (v->shows_help || v->shows_lock_details) {
+        v->text_scroll_offset = (uint32_t)clamp_int((int)v->text_scroll_offset + by, 0, FAR);
     } else {
-        v->moved = within(v->moved + by, -FAR, FAR);
+        v->pending_row_move = clamp_int(v->pending_row_move + by, -FAR, FAR);
     }
 }
 
 static void scroll_pages(struct view *v, int by)
 {
-    scroll_lines(v, by * (int)v->visible);
+    scroll_lines(v, by * (int)v->visible_line_count);
 }
 
 /* Changes the sorting: to the next column if `by` is 1, and to the other direction if it is 0. */
-static void sort(struct view *v, int by)
+static void change_sort_order(struct view *v, int by)
 {
-    v->order += (uint32_t)by;
-    v->reversed = by == 0 && !v->reversed;
+    v->sort_order += (uint32_t)by;
+    v->is_sort_reversed = by == 0 && !v->is_sort_reversed;
     turn_page(v, 0);
 }
 
 static void toggle_help(struct view *v, int unused)
 {
     (void)unused;
-    v->help = !v->help;
-    v->text_scroll = 0;
+    v->shows_help = !v->shows_help;
+    v->text_scroll_offset = 0;
 }
 
 static void toggle_details(struct view *v, int unused)
 {
     (void)unused;
-    v->details = v->help ? v->details : !v->details && view_has_locks(v);
-    v->help = false;
-    v->text_scroll = 0;
+    v->shows_lock_details =
+        v->shows_help ? v->shows_lock_details : !v->shows_lock_details && view_shows_lock_list(v);
+    v->shows_help = false;
+    v->text_scroll_offset = 0;
 }
 
-static void go_back(struct view *v, int unused)
+static void handle_escape_key(struct view *v, int unused)
 {
-    if (v->help || v->details) {
+    if (v->shows_help || v->shows_lock_details) {
         toggle_details(v, unused);
     } else {
-        v->cursor.size = 0;
+        v->cursor.lock_name_size = 0;
         show_page(v, 0);
     }
 }
 
-static void quit(struct view *v, int unused)
+static void request_quit(struct view *v, int unused)
 {
     (void)unused;
-    v->quit = true;
+    v->should_quit = true;
 }
 
 static const struct {
     char keys[3];
-    void (*act)(struct view *v, int argument);
+    void (*key_handler)(struct view *v, int argument);
     int argument;
 } bindings[] = {
-    {"qQ", quit, 0},
+    {"qQ", request_quit, 0},
     {{VIEW_HELP, 'h'}, toggle_help, 0},
-    {"sS", sort, 1},
-    {"rR", sort, 0},
+    {"sS", change_sort_order, 1},
+    {"rR", change_sort_order, 0},
     {{VIEW_ENTER, '\r'}, toggle_details, 0},
-    {"\x1b", go_back, 0},
+    {"\x1b", handle_escape_key, 0},
     {"0", show_page, 0},
     {"1", show_page, 1},
     {"2", show_page, 2},
@@ -136,11 +137,11 @@ static const struct {
     {{VIEW_PAGE_UP}, scroll_pages, -1},
 };
 
-void view_press(struct view *v, int key)
+void view_handle_key(struct view *v, int key)
 {
     for (size_t i = 0; key > 0 && key < 0x80 && i < sizeof bindings / sizeof bindings[0]; i++) {
         if (strchr(bindings[i].keys, key)) {
-            bindings[i].act(v, bindings[i].argument);
+            bindings[i].key_handler(v, bindings[i].argument);
         }
     }
 }

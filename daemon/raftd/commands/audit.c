@@ -20,7 +20,7 @@ enum { LATE_MS = 2000 }; /* the log line of an older record includes its age */
 static void log_record(void *server, const struct audit_record *o)
 {
     const uint64_t now_ms = mono_wall_ms(), then_ms = o->at_ms + o->took_ms;
-    const bool has_failed = o->status != 0;
+    const bool has_failed = o->exit_status != 0;
 
     (void)server;
     log_notice("admin",
@@ -32,7 +32,7 @@ static void log_record(void *server, const struct audit_record *o)
                o->uid == AUDIT_NO_UID ? LOG_STR("uid", NULL) : LOG_U64("uid", o->uid),
                LOG_U64("member", o->member), LOG_STR("name", o->member_name),
                LOG_STR("took", o->has_ended ? human_duration_text(o->took_ms).text : NULL),
-               has_failed ? LOG_U64("status", o->status) : LOG_STR("status", NULL),
+               has_failed ? LOG_U64("status", o->exit_status) : LOG_STR("status", NULL),
                LOG_STR("code", o->error),
                LOG_STR("ago", now_ms > then_ms + LATE_MS
                                   ? human_duration_text(now_ms - then_ms).text
@@ -67,12 +67,12 @@ void commands_audit_send(struct server *s, raft_id to)
 void commands_audit_receive(struct server *s, raft_id from, const struct blob *records)
 {
     struct cursor in = cursor_over(records->data, records->size);
-    const uint64_t edits = s->audit_records.edits;
+    const uint64_t edits = s->audit_records.edit_count;
 
     if (membership_find(raft_membership(node_raft(s->node)), from)) {
         audit_log_merge(&s->audit_records, &in, mono_wall_ms(), log_record, s);
     }
-    if (s->audit_records.edits != edits && s->seen.leader == s->config->node_id) {
+    if (s->audit_records.edit_count != edits && s->logged_status.leader == s->config->node_id) {
         commands_audit_send(s, 0);
     }
 }
@@ -89,7 +89,7 @@ static void add_record(struct server *s, const struct audit_record *record)
     }
 }
 
-static void copy_text(char *to, size_t size, const void *from, size_t from_size)
+static void copy_printable_text(char *to, size_t size, const void *from, size_t from_size)
 {
     const size_t taken = min_u64(from_size, size - 1);
 
@@ -112,15 +112,15 @@ static struct audit_record make_record(const struct server *s, const struct cred
     (void)snprintf(o.member_name, sizeof o.member_name, "%s", node_member_name(s->node, o.member));
     (void)snprintf(o.arguments, sizeof o.arguments, "%s",
                    member ? node_label(s->node, member).text : "");
-    copy_text(o.command, sizeof o.command, command, strlen(command));
+    copy_printable_text(o.command, sizeof o.command, command, strlen(command));
     return o;
 }
 
-static void set_end(struct audit_record *o, uint64_t took_ms, int status, int code)
+static void set_record_result(struct audit_record *o, uint64_t took_ms, int status, int code)
 {
     o->has_ended = true;
     o->took_ms = took_ms;
-    o->status = (uint8_t)status;
+    o->exit_status = (uint8_t)status;
     (void)snprintf(o->error, sizeof o->error, "%s", code ? err_name(code) : "");
 }
 
@@ -128,13 +128,13 @@ void commands_audit_begin(struct server *s, struct command_slot *slot,
                           const struct admin_request *r, raft_id member)
 {
     const struct audit_record o =
-        make_record(s, admin_call_credentials(slot->call), r->command, member);
+        make_record(s, admin_call_credentials(slot->admin_call), r->command, member);
 
-    if (audit_log_is_under_way(&s->audit_records, o.member, o.pid)) {
+    if (audit_log_has_open_command(&s->audit_records, o.member, o.pid)) {
         return; /* the request is a step of a recorded command */
     }
     slot->audit_id = o.id;
-    slot->began_at = s->now;
+    slot->audit_started_at = s->now;
     add_record(s, &o);
 }
 
@@ -143,23 +143,25 @@ void commands_audit_end(struct server *s, const struct command_slot *slot, int c
     struct audit_record o = {.id = slot->audit_id};
 
     if (slot->audit_id && audit_log_find(&s->audit_records, o.id)) {
-        set_end(&o, s->now - slot->began_at, code ? err_exit_ctl(code) : 0, code);
+        set_record_result(&o, s->now - slot->audit_started_at,
+                          code ? err_raftctl_exit_status(code) : 0, code);
         add_record(s, &o);
     }
 }
 
 /* Creates an audit record if `a` ends etcd's MoveLeader, which is the only call that changes the
  * leader or the members. */
-void commands_audit_call(struct server *s, const struct node_answer *a)
+void commands_audit_move_leader(struct server *s, const struct node_answer *a)
 {
     const struct call *call = calls_find(&s->calls, a->token);
 
-    if (call->ask == ASK_TRANSFER && !a->is_progress) {
-        struct audit_record o = make_record(s, NULL, "move-leader", call->successor);
+    if (call->node_request == ASK_TRANSFER && !a->is_progress) {
+        struct audit_record o = make_record(s, NULL, "move-leader", call->transfer_target);
 
         (void)snprintf(o.user, sizeof o.user, "%.50s at [api]",
                        call->user ? call->user->name : "a client");
-        set_end(&o, s->now - call->began, a->code ? err_exit_ctl(a->code) : 0, a->code);
+        set_record_result(&o, s->now - call->started_at,
+                          a->code ? err_raftctl_exit_status(a->code) : 0, a->code);
         o.at_ms -= o.took_ms;
         add_record(s, &o);
     }
@@ -167,7 +169,7 @@ void commands_audit_call(struct server *s, const struct node_answer *a)
 
 /* Creates an audit record for the automatic replacement of a voter. Two leaders may report the same
  * swap, so the record's id depends only on the log entry. */
-void commands_audit_swap(struct server *s, const struct node_swap *swap)
+void commands_audit_voter_swap(struct server *s, const struct node_voter_swap *swap)
 {
     const struct uuid cluster = calls_cluster(&s->calls);
     struct audit_record o = make_record(s, NULL, "replace-voter", 0);
@@ -176,7 +178,7 @@ void commands_audit_swap(struct server *s, const struct node_swap *swap)
     (void)snprintf(o.user, sizeof o.user, "replace_voter_after");
     (void)snprintf(o.arguments, sizeof o.arguments, "%.75s with %.75s",
                    node_label(s->node, swap->voter).text, node_label(s->node, swap->learner).text);
-    set_end(&o, 0, 0, 0);
+    set_record_result(&o, 0, 0, 0);
     add_record(s, &o);
 }
 
@@ -184,7 +186,8 @@ void commands_audit_swap(struct server *s, const struct node_swap *swap)
 
 static const char *check_audit_request(const struct admin_request *r)
 {
-    return r->run.id && r->text[0] && r->run.status <= UINT8_MAX && r->reason <= INT32_MAX
+    return r->job_run.id && r->text_argument[0] && r->job_run.exit_status <= UINT8_MAX &&
+                   r->lock_end_reason <= INT32_MAX
                ? NULL
                : "an order needs its command in text, and a run with an id and a status below 256";
 }
@@ -194,18 +197,18 @@ static const char *check_audit_request(const struct admin_request *r)
  * and must not displace other records. The log has the refusal of the command itself. */
 static void run_audit_request(void *server, struct admin_call *call, struct admin_request *r)
 {
-    struct audit_record o = make_record(server, admin_call_credentials(call), r->text, 0);
-    const uint64_t elapsed_ms = min_u64(r->run.elapsed_ms, o.at_ms);
+    struct audit_record o = make_record(server, admin_call_credentials(call), r->text_argument, 0);
+    const uint64_t elapsed_ms = min_u64(r->job_run.elapsed_ms, o.at_ms);
 
-    o.id = r->run.id;
+    o.id = r->job_run.id;
     o.at_ms -= elapsed_ms;
-    o.names_lock = r->lock != NULL;
-    copy_text(o.user, sizeof o.user, r->address, strlen(r->address));
+    o.contains_lock_name = r->fence_lock_name != NULL;
+    copy_printable_text(o.user, sizeof o.user, r->address, strlen(r->address));
     if (r->key) {
-        copy_text(o.arguments, sizeof o.arguments, r->key->data, r->key->size);
+        copy_printable_text(o.arguments, sizeof o.arguments, r->key->data, r->key->size);
     }
     if (strcmp(r->command, "end-order") == 0) {
-        set_end(&o, elapsed_ms, (int)r->run.status, -(int)r->reason);
+        set_record_result(&o, elapsed_ms, (int)r->job_run.exit_status, -(int)r->lock_end_reason);
     }
     if (admin_call_has_permission(call, ADMIN_CHANGE)) {
         add_record(server, &o);

@@ -8,21 +8,21 @@
 
 enum { PROBES_MAX = 32 };
 
-static void reply(struct server *s, struct command_slot *slot, raft_id id)
+static void reply_with_node_id(struct server *s, struct command_slot *slot, raft_id id)
 {
-    commands_text_reset(&s->json);
-    buf_printf(&s->json, "{\"id\":%" PRIu32 "}", id);
-    commands_reply(s, slot, &s->json);
+    commands_reset_buffer(&s->reply_json);
+    buf_printf(&s->reply_json, "{\"id\":%" PRIu32 "}", id);
+    commands_reply(s, slot, &s->reply_json);
 }
 
-static void answer_if_ended(struct server *s, struct command_slot *slot)
+static void answer_if_probe_ended(struct server *s, struct command_slot *slot)
 {
-    const struct net_probe_outcome found = net_probe_result(slot->probe);
+    const struct net_probe_outcome found = net_probe_result(slot->identify_probe);
 
     if (found.id) {
-        reply(s, slot, found.id);
+        reply_with_node_id(s, slot, found.id);
     } else if (found.code) {
-        commands_refuse(s, slot, found.code, 0, found.why, found.signs);
+        commands_refuse(s, slot, found.code, 0, found.why, found.failure_signs);
     }
 }
 
@@ -36,27 +36,29 @@ static raft_id linked_member_at(const struct server *s, const char *address)
          each++) {
         const bool is_self = each->id == s->config->node_id;
 
-        if (units_same_address(is_self ? each->address : net_address(s->net, each->id), address)) {
+        if (units_same_address(is_self ? each->address : net_link_address(s->net, each->id),
+                               address)) {
             return each->id;
         }
     }
     return 0;
 }
 
-static void run(void *server, struct admin_call *call, struct admin_request *r)
+static void run_identify(void *server, struct admin_call *call, struct admin_request *r)
 {
     struct server *s = server;
-    struct command_slot *slot = commands_slot_find(s, commands_slot_open(s, answer_if_ended, call));
+    struct command_slot *slot =
+        commands_slot_find(s, commands_slot_open(s, answer_if_probe_ended, call));
     const raft_id member = linked_member_at(s, r->address);
 
     if (member) {
-        reply(s, slot, member);
-    } else if (s->probes == PROBES_MAX) {
+        reply_with_node_id(s, slot, member);
+    } else if (s->identify_probe_count == PROBES_MAX) {
         commands_reply_error(s, slot, -RD_ENOT_READY,
                              "this node asks 32 addresses for their ids, the limit: try again");
     } else {
-        slot->probe = net_probe_open(s->net, r->address);
-        s->probes++;
+        slot->identify_probe = net_probe_open(s->net, r->address);
+        s->identify_probe_count++;
     }
 }
 
@@ -64,14 +66,14 @@ static void run(void *server, struct admin_call *call, struct admin_request *r)
  * of a probe causes a turn. */
 void commands_identify_turn(struct server *s)
 {
-    for (uint32_t i = 0; s->probes && i < s->slots_count; i++) {
-        if (s->slots[i].probe) {
-            answer_if_ended(s, &s->slots[i]);
+    for (uint32_t i = 0; s->identify_probe_count && i < s->slots_count; i++) {
+        if (s->command_slots[i].identify_probe) {
+            answer_if_probe_ended(s, &s->command_slots[i]);
         }
     }
 }
 
 const struct admin_command commands_identify_table[] = {
-    {"identify", ADMIN_CHANGE, ADMIN_ONCE, request_check_address, run, NULL},
+    {"identify", ADMIN_CHANGE, ADMIN_ONCE, request_check_address, run_identify, NULL},
     {0},
 };

@@ -8,25 +8,26 @@
 
 /* ---- Checks ---- */
 
-const char *request_check_level(const struct admin_request *r)
+const char *request_check_log_level(const struct admin_request *r)
 {
     enum log_level level;
 
-    return log_level_by_name(r->text, &level) ? NULL
-                                              : "the level is one of error, warning, notice, info, "
-                                                "debug";
+    return log_level_by_name(r->text_argument, &level)
+               ? NULL
+               : "the level is one of error, warning, notice, info, "
+                 "debug";
 }
 
 /* Returns an error message if the request has no member id, and otherwise NULL. Ids have 32 bits on
  * the wire, so 0 is the only invalid one. */
-static const char *check_id(const struct admin_request *r)
+static const char *check_member_id(const struct admin_request *r)
 {
     return r->member_id ? NULL : "member_id: the id of a node is required, 1 to 4294967295";
 }
 
 const char *request_check_member(const struct admin_request *r)
 {
-    return r->text[0] ? NULL : check_id(r);
+    return r->text_argument[0] ? NULL : check_member_id(r);
 }
 
 const char *request_check_address(const struct admin_request *r)
@@ -44,14 +45,14 @@ const char *request_check_address(const struct admin_request *r)
     return NULL;
 }
 
-const char *request_check_add(const struct admin_request *r)
+const char *request_check_add_server(const struct admin_request *r)
 {
-    const char *wrong = check_id(r);
+    const char *wrong = check_member_id(r);
 
     return wrong ? wrong : request_check_address(r);
 }
 
-const char *request_check_moved(const struct admin_request *r)
+const char *request_check_set_address(const struct admin_request *r)
 {
     const char *wrong = request_check_member(r);
 
@@ -64,29 +65,29 @@ const char request_replaces_itself[] =
 
 const char *request_check_replace(const struct admin_request *r)
 {
-    if (r->replaces == 0 && !r->text[0]) {
+    if (r->replaced_member_id == 0 && !r->text_argument[0]) {
         return "replaces: the id of the member that leaves is required, 1 to 4294967295";
     }
-    if (r->replaces == r->member_id) {
+    if (r->replaced_member_id == r->member_id) {
         return request_replaces_itself;
     }
-    return request_check_add(r);
+    return request_check_add_server(r);
 }
 
 /* ---- Translation for the node ---- */
 
-void request_change(const struct admin_request *r, enum peer_change_kind kind, unsigned uses,
-                    struct peer_change *out)
+void request_to_peer_change(const struct admin_request *r, enum peer_change_kind kind,
+                            unsigned uses, struct peer_change *out)
 {
     static_assert(sizeof out->address == sizeof r->address, "an address of one fits the other");
     *out = (struct peer_change){
         .kind = kind,
         .id = uses & REQUEST_MEMBER ? r->member_id : 0,
-        .replaces = uses & (REQUEST_REPLACES | REQUEST_KEEPS_OLD) ? r->replaces : 0,
-        .term = uses & REQUEST_TERM && r->fence_set ? min_u64(r->fence, INT64_MAX) : 0,
+        .replaces = uses & (REQUEST_REPLACES | REQUEST_KEEPS_OLD) ? r->replaced_member_id : 0,
+        .term = uses & REQUEST_TERM && r->has_fence ? min_u64(r->fence, INT64_MAX) : 0,
         .grace_ms = r->grace_ms,
-        .drained_at = r->if_revision_set ? r->if_revision : 0,
-        .keeps_old = uses & REQUEST_KEEPS_OLD,
+        .drain_revision = r->has_if_revision ? r->if_revision : 0,
+        .keeps_replaced_member = uses & REQUEST_KEEPS_OLD,
         .learner = uses & REQUEST_LEARNER && r->learner,
         .no_wait = uses & REQUEST_NO_WAIT && r->no_wait,
         .force = uses & REQUEST_FORCE && r->force,

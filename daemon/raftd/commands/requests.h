@@ -7,12 +7,12 @@
 #include "core/native/request.h"
 #include "core/node/types.h"
 
-const char *request_check_level(const struct admin_request *r);
+const char *request_check_log_level(const struct admin_request *r);
 /* Returns NULL if the request names a member by id or by name, and otherwise an error message. */
 const char *request_check_member(const struct admin_request *r);
 const char *request_check_address(const struct admin_request *r);
-const char *request_check_add(const struct admin_request *r);
-const char *request_check_moved(const struct admin_request *r);
+const char *request_check_add_server(const struct admin_request *r);
+const char *request_check_set_address(const struct admin_request *r);
 const char *request_check_replace(const struct admin_request *r);
 
 /* The parts of a request that a change uses; it ignores the others. */
@@ -28,8 +28,8 @@ enum {
 };
 /* Fills `out` from the parts of the request that `uses` selects. `out->id` or `out->replaces` stays
  * 0 if the request gives that member by name. */
-void request_change(const struct admin_request *r, enum peer_change_kind kind, unsigned uses,
-                    struct peer_change *out);
+void request_to_peer_change(const struct admin_request *r, enum peer_change_kind kind,
+                            unsigned uses, struct peer_change *out);
 
 /* The answer if a node is asked to replace itself. */
 extern const char request_replaces_itself[];

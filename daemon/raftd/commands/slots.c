@@ -2,9 +2,9 @@
  * ends. */
 #include "raftd/commands/commands.h"
 
-static uint64_t token_of(const struct server *s, const struct command_slot *slot)
+static uint64_t slot_token(const struct server *s, const struct command_slot *slot)
 {
-    return (uint64_t)slot->generation << 32 | (uint64_t)(slot - s->slots + 1);
+    return (uint64_t)slot->generation << 32 | (uint64_t)(slot - s->command_slots + 1);
 }
 
 struct command_slot *commands_slot_find(const struct server *s, uint64_t token)
@@ -14,46 +14,48 @@ struct command_slot *commands_slot_find(const struct server *s, uint64_t token)
     if (position == 0 || position > s->slots_count) {
         return NULL;
     }
-    struct command_slot *slot = &s->slots[position - 1];
-    return slot->answer && slot->generation == (uint32_t)(token >> 32) ? slot : NULL;
+    struct command_slot *slot = &s->command_slots[position - 1];
+    return slot->answer_fn && slot->generation == (uint32_t)(token >> 32) ? slot : NULL;
 }
 
 uint64_t commands_slot_open(struct server *s, commands_answer_fn *answer, struct admin_call *call)
 {
-    if (s->slots_free == 0) {
-        s->slots = mem_grow(s->slots, s->slots_count, &s->slots_capacity, sizeof *s->slots);
-        s->slots[s->slots_count] = (struct command_slot){0};
-        s->slots_free = ++s->slots_count;
+    if (s->first_free_slot == 0) {
+        s->command_slots = mem_grow(s->command_slots, s->slots_count, &s->slots_capacity,
+                                    sizeof *s->command_slots);
+        s->command_slots[s->slots_count] = (struct command_slot){0};
+        s->first_free_slot = ++s->slots_count;
     }
-    struct command_slot *slot = &s->slots[s->slots_free - 1];
+    struct command_slot *slot = &s->command_slots[s->first_free_slot - 1];
     uint32_t generation = slot->generation + 1;
-    s->slots_free = slot->next_free;
-    *slot = (struct command_slot){.answer = answer, .generation = generation, .call = call};
+    s->first_free_slot = slot->next_free;
+    *slot =
+        (struct command_slot){.answer_fn = answer, .generation = generation, .admin_call = call};
     if (call) {
-        admin_call_set_token(call, token_of(s, slot));
+        admin_call_set_token(call, slot_token(s, slot));
     }
-    return token_of(s, slot);
+    return slot_token(s, slot);
 }
 
 void commands_slot_close(struct server *s, struct command_slot *slot)
 {
-    s->watches -= slot->is_watching;
-    s->backups -= slot->backup != NULL;
-    s->lock_states.count -= slot->lock.name != NULL;
-    blob_unref(slot->lock.name);
-    if (slot->probe) {
-        s->probes--;
-        net_probe_close(slot->probe);
+    s->watch_count -= slot->is_watching;
+    s->open_backup_count -= slot->backup != NULL;
+    s->lock_states.count -= slot->lock_request.name != NULL;
+    blob_unref(slot->lock_request.name);
+    if (slot->identify_probe) {
+        s->identify_probe_count--;
+        net_probe_close(slot->identify_probe);
     }
     if (slot->backup) {
         if (slot->backup->snapshot) {
             server_snapshot_close(s, slot->backup->snapshot);
         }
-        raft_point_done(&slot->backup->mark.at);
+        raft_point_done(&slot->backup->snapshot_position.log_point);
         mem_free(slot->backup);
     }
-    *slot = (struct command_slot){.generation = slot->generation, .next_free = s->slots_free};
-    s->slots_free = (uint32_t)(slot - s->slots + 1);
+    *slot = (struct command_slot){.generation = slot->generation, .next_free = s->first_free_slot};
+    s->first_free_slot = (uint32_t)(slot - s->command_slots + 1);
 }
 
 void commands_cancel(void *server, struct admin_call *call)
@@ -67,7 +69,7 @@ void commands_cancel(void *server, struct admin_call *call)
     }
 }
 
-void commands_queue(struct server_tokens *queue, uint64_t token)
+void commands_enqueue_token(struct server_token_queue *queue, uint64_t token)
 {
     queue->items = mem_grow(queue->items, queue->count, &queue->capacity, sizeof *queue->items);
     queue->items[queue->count++] = token;

@@ -9,28 +9,30 @@ enum { PROGRESS_MS = 500 }; /* the longest wait for the leader's report */
 
 static void answer_status(struct server *s, struct command_slot *slot)
 {
-    struct server_rendered *shown = &s->rendered;
-    const bool is_privileged = slot->call && admin_call_has_permission(slot->call, ADMIN_CHANGE);
+    struct server_cached_answers *shown = &s->cached_answers;
+    const bool is_privileged =
+        slot->admin_call && admin_call_has_permission(slot->admin_call, ADMIN_CHANGE);
     struct buf *json = &shown->status[is_privileged];
 
     if (json->size == 0) {
         struct report_status status;
-        show_status(s, is_privileged || s->config->http_show_locks, &status);
+        show_collect_status(s, is_privileged || s->config->http_show_locks, &status);
         status.is_privileged = is_privileged;
         report_put_status(json, &status);
-        shown->public = status.public;
+        shown->node_status = status.node_state;
     }
-    show_record_claim(s, &shown->public); /* each client that gets the status gets its claim */
+    show_record_leader_claim(
+        s, &shown->node_status); /* each client that gets the status gets its claim */
     commands_reply(s, slot, json);
 }
 
 static void answer_members(struct server *s, struct command_slot *slot)
 {
-    struct server_rendered *shown = &s->rendered;
+    struct server_cached_answers *shown = &s->cached_answers;
 
     if (shown->members.size == 0) {
         struct report_members members;
-        show_members(s, &members);
+        show_collect_members(s, &members);
         report_put_members(&shown->members, &members);
     }
     commands_reply(s, slot, &shown->members);
@@ -38,35 +40,35 @@ static void answer_members(struct server *s, struct command_slot *slot)
 
 void commands_status_invalidate(struct server *s)
 {
-    commands_text_reset(&s->rendered.status[0]);
-    commands_text_reset(&s->rendered.status[1]);
-    commands_text_reset(&s->rendered.members);
-    commands_text_reset(&s->rendered.overview);
-    commands_text_reset(&s->rendered.history);
+    commands_reset_buffer(&s->cached_answers.status[0]);
+    commands_reset_buffer(&s->cached_answers.status[1]);
+    commands_reset_buffer(&s->cached_answers.members);
+    commands_reset_buffer(&s->cached_answers.overview);
+    commands_reset_buffer(&s->cached_answers.history);
 }
 
 /* ---- Admin socket ---- */
 
 /* Starts `status` or `members` by asking for the leader's report. `status` first waits until the
  * configuration file has been read. */
-static void start_view(void *server, struct admin_call *call, struct admin_request *r)
+static void start_status_query(void *server, struct admin_call *call, struct admin_request *r)
 {
     struct server *s = server;
     uint64_t token = commands_slot_open(s, ANSWER_OF(call), call);
     struct command_slot *slot = commands_slot_find(s, token);
 
-    slot->is_view = true;
-    slot->wait_ms = min_u32(r->timeout_ms, PROGRESS_MS);
-    if (slot->answer == answer_status) {
-        commands_queue(&s->views, token);
+    slot->is_status_query = true;
+    slot->leader_report_wait_ms = min_u32(r->timeout_ms, PROGRESS_MS);
+    if (slot->answer_fn == answer_status) {
+        commands_enqueue_token(&s->pending_status, token);
     } else {
-        node_ask_progress(s->node, token, s->now + slot->wait_ms);
+        node_ask_progress(s->node, token, s->now + slot->leader_report_wait_ms);
     }
 }
 
 const struct admin_command commands_status_table[] = {
-    {"status", ADMIN_ASK, ADMIN_ONCE, NULL, start_view, ANSWERED_BY(answer_status)},
-    {"members", ADMIN_ASK, ADMIN_ONCE, NULL, start_view, ANSWERED_BY(answer_members)},
+    {"status", ADMIN_ASK, ADMIN_ONCE, NULL, start_status_query, ANSWERED_BY(answer_status)},
+    {"members", ADMIN_ASK, ADMIN_ONCE, NULL, start_status_query, ANSWERED_BY(answer_members)},
     {0},
 };
 
@@ -74,51 +76,52 @@ const struct admin_command commands_status_table[] = {
 
 /* Starts `status` or `members` for an HTTP client. The request is queued for the next turn, because
  * the node's part of this turn is over. */
-static void start_web_view(struct server *s, struct monitor_call *call, commands_answer_fn *answer)
+static void start_http_status_query(struct server *s, struct monitor_call *call,
+                                    commands_answer_fn *answer)
 {
     uint64_t token = commands_slot_open(s, answer, NULL);
     struct command_slot *slot = commands_slot_find(s, token);
 
-    slot->web = call;
-    slot->is_view = true;
-    slot->wait_ms = PROGRESS_MS;
-    if (s->draining) { /* do not wait for the leader while stopping */
+    slot->http_call = call;
+    slot->is_status_query = true;
+    slot->leader_report_wait_ms = PROGRESS_MS;
+    if (s->is_shutting_down) { /* do not wait for the leader while stopping */
         answer(s, slot);
         commands_status_invalidate(s);
         return;
     }
-    commands_queue(&s->views, token);
+    commands_enqueue_token(&s->pending_status, token);
 }
 
-void commands_views_ask(struct server *s, uint32_t count)
+void commands_ask_leader_report(struct server *s, uint32_t count)
 {
-    for (uint32_t i = 0; i < s->views.count; i++) {
-        const uint64_t token = s->views.items[i];
+    for (uint32_t i = 0; i < s->pending_status.count; i++) {
+        const uint64_t token = s->pending_status.items[i];
         const struct command_slot *slot = commands_slot_find(s, token);
 
         if (i >= count) {
-            s->views.items[i - count] = token;
+            s->pending_status.items[i - count] = token;
         } else if (slot) {
-            node_ask_progress(s->node, token, s->now + slot->wait_ms);
+            node_ask_progress(s->node, token, s->now + slot->leader_report_wait_ms);
         }
     }
-    s->views.count -= count;
+    s->pending_status.count -= count;
 }
 
 void commands_web_status(void *server, struct monitor_call *call)
 {
-    start_web_view(server, call, answer_status);
+    start_http_status_query(server, call, answer_status);
 }
 
 void commands_web_members(void *server, struct monitor_call *call)
 {
-    start_web_view(server, call, answer_members);
+    start_http_status_query(server, call, answer_members);
 }
 
 /* ---- `overview`, `locks` and `history` ---- */
 
-static void answer_shared(struct server *s, struct command_slot *slot, struct buf *shown,
-                          void (*put)(void *server, struct buf *out))
+static void answer_with_cached_json(struct server *s, struct command_slot *slot, struct buf *shown,
+                                    void (*put)(void *server, struct buf *out))
 {
     if (shown->size == 0) {
         put(s, shown);
@@ -128,21 +131,21 @@ static void answer_shared(struct server *s, struct command_slot *slot, struct bu
 
 static void answer_overview(struct server *s, struct command_slot *slot)
 {
-    if (admin_call_has_permission(slot->call, ADMIN_CHANGE)) {
-        show_overview_privileged(s, &s->json);
-        commands_reply(s, slot, &s->json);
+    if (admin_call_has_permission(slot->admin_call, ADMIN_CHANGE)) {
+        show_overview_privileged(s, &s->reply_json);
+        commands_reply(s, slot, &s->reply_json);
     } else {
-        answer_shared(s, slot, &s->rendered.overview, show_overview);
+        answer_with_cached_json(s, slot, &s->cached_answers.overview, show_overview);
     }
 }
 
 static void answer_history(struct server *s, struct command_slot *slot)
 {
-    if (admin_call_has_permission(slot->call, ADMIN_CHANGE)) {
-        show_history_privileged(s, &s->json);
-        commands_reply(s, slot, &s->json);
+    if (admin_call_has_permission(slot->admin_call, ADMIN_CHANGE)) {
+        show_history_privileged(s, &s->reply_json);
+        commands_reply(s, slot, &s->reply_json);
     } else {
-        answer_shared(s, slot, &s->rendered.history, show_history);
+        answer_with_cached_json(s, slot, &s->cached_answers.history, show_cluster_history);
     }
 }
 
@@ -152,7 +155,7 @@ static void run_locks(void *server, struct admin_call *call, struct admin_reques
 {
     struct buf json = BUF_INIT;
 
-    show_locks(server, admin_call_has_permission(call, ADMIN_CHANGE), r->from, &json);
+    show_locks(server, admin_call_has_permission(call, ADMIN_CHANGE), r->start_key, &json);
     admin_answer(call, 0, 0, NULL, json.data, json.size);
     buf_done(&json);
 }
@@ -173,9 +176,9 @@ static void run_lock_history(void *server, struct admin_call *call, struct admin
     buf_done(&json);
 }
 
-static void put_pid(void *server, struct application *app)
+static void put_trusted_app_pid(void *server, struct application *app)
 {
-    struct buf *json = &((struct server *)server)->json;
+    struct buf *json = &((struct server *)server)->reply_json;
 
     if (app->rank == APPLICATION_TRUSTED) {
         buf_printf(json, "%s%d", json->data[json->size - 1] == '[' ? "" : ",",
@@ -185,20 +188,21 @@ static void put_pid(void *server, struct application *app)
 
 /* Answers `application-pids` with the pids of the trusted applications, by which `raftctl report`
  * finds their systemd units. */
-static void answer_pids(struct server *s, struct command_slot *slot)
+static void answer_application_pids(struct server *s, struct command_slot *slot)
 {
-    buf_put_str(&s->json, "{\"pids\":[");
-    admin_visit_applications(s->admin, put_pid);
-    buf_put_str(&s->json, "]}");
-    commands_reply(s, slot, &s->json);
+    buf_put_str(&s->reply_json, "{\"pids\":[");
+    admin_visit_applications(s->admin, put_trusted_app_pid);
+    buf_put_str(&s->reply_json, "]}");
+    commands_reply(s, slot, &s->reply_json);
 }
 
 const struct admin_command commands_overview_table[] = {
-    {"overview", ADMIN_ASK, ADMIN_ONCE, NULL, commands_query, ANSWERED_BY(answer_overview)},
+    {"overview", ADMIN_ASK, ADMIN_ONCE, NULL, commands_queue_query, ANSWERED_BY(answer_overview)},
     {"locks", ADMIN_ASK, ADMIN_ONCE, NULL, run_locks, NULL},
-    {"history", ADMIN_ASK, ADMIN_ONCE, NULL, commands_query, ANSWERED_BY(answer_history)},
-    {"history-all", ADMIN_ASK, ADMIN_ONCE, NULL, commands_query, ANSWERED_BY(answer_history)},
-    {"application-pids", ADMIN_CHANGE, ADMIN_ONCE, NULL, commands_query, ANSWERED_BY(answer_pids)},
-    {"lock-history", ADMIN_ASK, ADMIN_ONCE, native_check_name, run_lock_history, NULL},
+    {"history", ADMIN_ASK, ADMIN_ONCE, NULL, commands_queue_query, ANSWERED_BY(answer_history)},
+    {"history-all", ADMIN_ASK, ADMIN_ONCE, NULL, commands_queue_query, ANSWERED_BY(answer_history)},
+    {"application-pids", ADMIN_CHANGE, ADMIN_ONCE, NULL, commands_queue_query,
+     ANSWERED_BY(answer_application_pids)},
+    {"lock-history", ADMIN_ASK, ADMIN_ONCE, native_check_lock_name, run_lock_history, NULL},
     {0},
 };

@@ -12,9 +12,9 @@
 
 struct background_job {
     background_job_fn *run;
-    void *job;
+    void *run_arg;
     struct store_worker worker;
-    struct event *ended;
+    struct event *done_event;
     bool has_thread, is_busy;
 };
 
@@ -23,7 +23,7 @@ static int run_job(void *arg, const void *unused)
     const struct background_job *e = arg;
 
     (void)unused;
-    e->run(e->job);
+    e->run(e->run_arg);
     return 0;
 }
 
@@ -53,10 +53,11 @@ struct background_job *background_job_open(struct event_base *base, const char *
     struct background_job *e = mem_zalloc(sizeof *e);
 
     e->run = run;
-    e->job = job;
+    e->run_arg = job;
     e->has_thread = start_thread(e, thread);
-    e->ended = event_new(base, e->has_thread ? e->worker.event_fd : -1, EV_READ, ended_cb, NULL);
-    rd_assert(e->ended);
+    e->done_event =
+        event_new(base, e->has_thread ? e->worker.event_fd : -1, EV_READ, ended_cb, NULL);
+    rd_assert(e->done_event);
     return e;
 }
 
@@ -65,11 +66,11 @@ void background_job_begin(struct background_job *e)
     rd_assert(!e->is_busy);
     e->is_busy = true;
     if (e->has_thread) {
-        rd_assert(event_add(e->ended, NULL) == 0);
+        rd_assert(event_add(e->done_event, NULL) == 0);
         store_worker_submit(&e->worker, e);
     } else {
-        e->run(e->job);
-        event_active(e->ended, EV_READ, 0);
+        e->run(e->run_arg);
+        event_active(e->done_event, EV_READ, 0);
     }
 }
 
@@ -84,7 +85,7 @@ static void await_end(const struct background_job *e, uint32_t wait_ms)
     const mono_ms until = mono_now_ms() + wait_ms;
     struct pollfd end = {.fd = e->worker.event_fd, .events = POLLIN};
 
-    (void)TEMP_FAILURE_RETRY(poll(&end, 1, (int)mono_left(mono_now_ms(), until)));
+    (void)TEMP_FAILURE_RETRY(poll(&end, 1, (int)mono_ms_left(mono_now_ms(), until)));
 }
 
 static bool has_ended(struct background_job *e, uint32_t wait_ms)
@@ -95,7 +96,7 @@ static bool has_ended(struct background_job *e, uint32_t wait_ms)
     if (wait_ms) {
         await_end(e, wait_ms);
     }
-    return store_worker_take(&e->worker, &code, &took_us);
+    return store_worker_take_result(&e->worker, &code, &took_us);
 }
 
 bool background_job_collect(struct background_job *e, uint32_t wait_ms)
@@ -118,7 +119,7 @@ bool background_job_collect(struct background_job *e, uint32_t wait_ms)
  * exit_at_once(), because the handler that is registered last runs first. */
 bool background_job_close(struct background_job *e, uint32_t wait_ms)
 {
-    event_free(e->ended);
+    event_free(e->done_event);
     if (e->is_busy && !background_job_collect(e, wait_ms)) {
         (void)on_exit(exit_at_once, NULL);
         return false;

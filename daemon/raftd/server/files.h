@@ -14,31 +14,31 @@
 struct server;
 struct node_out;
 
-struct files_check {
-    struct background_job *runner; /* NULL if no such check is under way */
-    mono_ms at;                    /* start of the job's next run, or of the current one */
-    struct store_finding found;    /* the result of the last finished check */
-    struct files_job {
+struct data_files_check {
+    struct background_job *background_job; /* NULL if no such check is under way */
+    mono_ms run_starts_at;                 /* start of the job's next run, or of the current one */
+    struct store_finding last_result;      /* the result of the last finished check */
+    struct files_check_job {
         struct store *store;
-        struct store_finding found;
-        bool is_over;
+        struct store_finding result;
+        bool is_scrub_complete;
         uint64_t took_us;
-    } job;
+    } job_data;
 };
 
-struct server_files {
-    struct files_check presence, scrub;
-    bool is_presence_outdated; /* a batch has found a loss since the running check began */
+struct server_file_integrity {
+    struct data_files_check existence_check, scrub;
+    bool is_check_result_stale; /* a batch has found a loss since the running check began */
     mono_ms scrub_every_ms;
-    mono_ms scrub_at;            /* when the next scrub begins */
-    mono_ms scrub_began;         /* start of the latest scrub */
-    mono_ms hurry_at;            /* from then on, the scrub has short pauses */
-    mono_ms suspect_at;          /* the earliest time at which a suspicion starts a scrub */
-    bool is_suspect;             /* a scrub has to begin soon */
-    struct store_finding damage; /* the worst damage so far; kept until the process ends */
+    mono_ms next_scrub_at;             /* when the next scrub begins */
+    mono_ms scrub_began;               /* start of the latest scrub */
+    mono_ms fast_scrub_from;           /* from then on, the scrub has short pauses */
+    mono_ms suspect_scrub_not_before;  /* the earliest time at which a suspicion starts a scrub */
+    bool suspects_damage;              /* a scrub has to begin soon */
+    struct store_finding worst_damage; /* the worst damage so far; kept until the process ends */
 };
 
-extern const struct store_auditor server_auditor; /* lets the store use core/state/audit.h */
+extern const struct store_digest_checker server_auditor; /* lets the store use core/state/audit.h */
 
 void server_files_open(struct server *s);
 /* Collects the results of the file checks, starts those that are due, and updates the problems.
@@ -47,9 +47,9 @@ void server_files_turn(struct server *s);
 /* Reports to the node if the store found a data file missing after the last batch. The node then
  * holds the batch back until a later check finds all files again. Call it between the completion of
  * a batch and node_persisted(). */
-void server_files_check_batch(struct server *s);
+void server_files_report_if_lost(struct server *s);
 /* Schedules a scrub if another member has refused a snapshot from this node. */
-void server_files_check_refusal(struct server *s, const struct node_out *out);
+void server_files_scrub_if_refused(struct server *s, const struct node_out *out);
 mono_ms server_files_due(const struct server *s);
 /* Logs an error and exits the process, because a read from the disk hangs during a stop. */
 [[noreturn]] void server_exit_on_hung_read(const struct server *s);
@@ -58,7 +58,7 @@ void server_files_close(struct server *s);
 
 /* Schedules a scrub, because a snapshot or a backup has met possible damage. `is_certain` means
  * that its rows did not match their digest. */
-void server_files_suspect(struct server *s, bool is_certain);
+void server_files_suspect_damage(struct server *s, bool is_certain);
 
 /* Returns the worst known status of the data files. A check that has failed (STORE_UNCHECKED)
  * counts as STORE_INTACT. */

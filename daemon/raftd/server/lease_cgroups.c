@@ -4,24 +4,24 @@
 
 static_assert((int)CONFIG_LIST_MAX <= (int)OWNERS_LISTED_MAX, "the list fits");
 
-static void set_list(struct owners *owners, const struct config_list *list)
+static void set_configured_cgroups(struct owners *owners, const struct config_list *list)
 {
     const char *paths[OWNERS_LISTED_MAX];
 
     for (uint32_t i = 0; i < list->count; i++) {
         paths[i] = list->items[i];
     }
-    owners_set_list(owners, paths, list->count);
+    owners_set_listed_cgroups(owners, paths, list->count);
 }
 
-void server_cgroups_advise(const struct config *config, const char *path, struct buf *out)
+void server_cgroups_put_warnings(const struct config *config, const char *path, struct buf *out)
 {
     const struct config_list *list = &config->api_lease_cgroups;
     struct owners *owners = owners_open(NULL);
 
-    set_list(owners, list);
+    set_configured_cgroups(owners, list);
     for (uint32_t i = 0; i < list->count; i++) {
-        const char *trouble = server_cgroups_trouble(config, owners, list->items[i]);
+        const char *trouble = server_cgroups_find_problem(config, owners, list->items[i]);
 
         if (trouble) {
             buf_printf(out, "%s: warning: api.lease_cgroup: %s has no effect: %s\n", path,
@@ -33,12 +33,12 @@ void server_cgroups_advise(const struct config *config, const char *path, struct
 
 void server_cgroups_apply(struct server *s)
 {
-    set_list(s->owners, &s->config->api_lease_cgroups);
+    set_configured_cgroups(s->lease_owners, &s->config->api_lease_cgroups);
 }
 
-const char *server_cgroups_trouble(const struct config *config, const struct owners *owners,
-                                   const char *group)
+const char *server_cgroups_find_problem(const struct config *config, const struct owners *owners,
+                                        const char *group)
 {
-    return config->api_listen.count ? owners_trouble(owners, group)
+    return config->api_listen.count ? owners_cgroup_problem(owners, group)
                                     : "the [api] port is off; set [api] listen";
 }

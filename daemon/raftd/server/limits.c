@@ -21,14 +21,15 @@ uint64_t server_descriptor_limit(void)
 struct admin_config server_admin_config(const struct config *c)
 {
     return (struct admin_config){.socket_path = c->admin_socket,
-                                 .mode = c->admin_mode,
+                                 .socket_mode = c->admin_socket_mode,
                                  .sidecars_max = (uint32_t)c->admin_max_sidecars,
-                                 .descriptors = server_descriptor_limit()};
+                                 .open_files_limit = server_descriptor_limit()};
 }
 
-void server_share_descriptors(struct server *s)
+void server_update_api_fd_budget(struct server *s)
 {
-    const uint64_t used = admin_connections(s->admin) + owners_descriptors(s->owners);
+    const uint64_t used =
+        admin_connection_count(s->admin) + owners_descriptors_used(s->lease_owners);
 
     api_set_descriptors_used_elsewhere(s->api, used - min_u64(used, UNCOUNTED));
 }

@@ -26,9 +26,10 @@ static uint64_t read_limit(const char *path)
     return bytes ? bytes : UINT64_MAX;
 }
 
-/* Returns the lowest value of the file `name` in a group and in the groups above it. A container may
- * see its own group as the root of the mount, so a group that is missing does not end the search. */
-static uint64_t lowest_limit(const char *mount, const char *group, const char *name)
+/* Returns the lowest value of the file `name` in a group and in the groups above it. A container
+ * may see its own group as the root of the mount, so a group that is missing does not end the
+ * search. */
+static uint64_t lowest_limit_of_ancestors(const char *mount, const char *group, const char *name)
 {
     struct buf path = BUF_INIT;
     uint64_t lowest = UINT64_MAX;
@@ -46,20 +47,20 @@ static uint64_t lowest_limit(const char *mount, const char *group, const char *n
 /* Returns the memory limit of the control group in a line of /proc/self/cgroup, or UINT64_MAX.
  * memory.high counts, too, because above it the kernel slows a process down so much that it cannot
  * work. */
-static uint64_t limit_of_line(const char *line)
+static uint64_t limit_of_cgroup_line(const char *line)
 {
     const char *group = strchr(line, '/');
 
     if (group && strncmp(line, "0::", strlen("0::")) == 0) {
-        return min_u64(lowest_limit("/sys/fs/cgroup", group, "memory.max"),
-                       lowest_limit("/sys/fs/cgroup", group, "memory.high"));
+        return min_u64(lowest_limit_of_ancestors("/sys/fs/cgroup", group, "memory.max"),
+                       lowest_limit_of_ancestors("/sys/fs/cgroup", group, "memory.high"));
     }
     return group && strstr(line, ":memory:/")
-               ? lowest_limit("/sys/fs/cgroup/memory", group, "memory.limit_in_bytes")
+               ? lowest_limit_of_ancestors("/sys/fs/cgroup/memory", group, "memory.limit_in_bytes")
                : UINT64_MAX;
 }
 
-static uint64_t group_limit(void)
+static uint64_t cgroup_memory_limit(void)
 {
     FILE *groups = fopen("/proc/self/cgroup", "re");
     uint64_t lowest = UINT64_MAX;
@@ -70,7 +71,7 @@ static uint64_t group_limit(void)
         return 0;
     }
     while (getline(&line, &capacity, groups) >= 0) {
-        lowest = min_u64(lowest, limit_of_line(line));
+        lowest = min_u64(lowest, limit_of_cgroup_line(line));
     }
     mem_free(line);
     (void)fclose(groups);
@@ -93,13 +94,13 @@ void server_memory_limit_turn(struct server *s)
     }
     struct buf detail = BUF_INIT;
     struct memory_facts facts = {
-        .data = state_bytes(node_state(s->node)),
+        .data_bytes = state_bytes(node_state(s->node)),
         .was_low = node_has_finding(s->node, node_id(s->node), PROBLEM_MEMORY_LOW)};
 
     s->memory_check_at = s->now + CHECK_MS;
-    if (facts.data >= MEMORY_DATA_MIN) {
-        facts.host = host_memory();
-        facts.group = group_limit();
+    if (facts.data_bytes >= MEMORY_DATA_MIN) {
+        facts.host_memory_bytes = host_memory();
+        facts.cgroup_limit_bytes = cgroup_memory_limit();
     }
     const bool is_low = memory_is_low(&facts, &detail);
     node_set_finding(s->node, PROBLEM_MEMORY_LOW, is_low ? buf_str(&detail) : NULL);

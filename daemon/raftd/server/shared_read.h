@@ -18,24 +18,25 @@ enum {
 };
 
 /* Called when a client's wait has ended. `unconfirmed` is NULL if the state has every change that
- * was committed before shared_read_wait(), and otherwise says why that is unconfirmed. */
+ * was committed before shared_read_add_waiter(), and otherwise says why that is unconfirmed. */
 typedef void shared_read_cb(void *server, void *client, const char *unconfirmed);
 
 struct shared_read { /* set up by shared_read_init() */
     struct frontend *frontend;
     void *server;
     STAILQ_HEAD(, shared_read_waiter) waiters;
-    uint64_t wanted, begun, ended, succeeded; /* sequence numbers of reads */
-    const char *failure;                      /* why the last failed read has failed */
+    uint64_t wanted_seq, last_begun_seq, last_ended_seq,
+        last_succeeded_seq;   /* sequence numbers of reads */
+    const char *failure_text; /* why the last failed read has failed */
 };
 
 void shared_read_init(struct shared_read *c, struct frontend *frontend, void *server);
 /* Frees the waiters without calling their callbacks. Call it after calls_done(). */
 void shared_read_done(struct shared_read *c);
-void shared_read_wait(struct shared_read *c, shared_read_cb *cb, void *client);
+void shared_read_add_waiter(struct shared_read *c, shared_read_cb *cb, void *client);
 
 /* Starts a linearizable read if a client needs one and none is running. Call it before
- * calls_ask(). */
+ * calls_submit_requests(). */
 void shared_read_start(struct shared_read *c);
 /* Calls the callbacks of the clients whose read has ended or timed out. */
 void shared_read_answer(struct shared_read *c);

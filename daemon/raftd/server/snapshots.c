@@ -11,19 +11,20 @@
 #include "raftd/server/server.h"
 
 struct snapshot {
-    struct image *image; /* not NULL: the rows come from memory, and nothing else is used */
+    struct state_image
+        *memory_image; /* not NULL: the rows come from memory, and nothing else is used */
     struct background_job *job;
     struct snapshot *next_closed;
     /* The job's data. The job reads one row ahead, because it has to know which piece is the
      * last. */
     struct store *store;
-    struct store_snapshot *rows; /* NULL: not open */
-    struct store_applied mark;
-    struct store_row next;
-    int more; /* result of store_snapshot_next() for `next` */
-    struct buf piece;
-    void *audit;   /* the digest of the rows so far */
-    bool is_wrong; /* the rows do not match the digest in `mark` */
+    struct store_snapshot *row_reader; /* NULL: not open */
+    struct store_applied checkpoint_position;
+    struct store_row next_row;
+    int next_row_result; /* result of store_snapshot_next() for `next_row` */
+    struct buf read_ahead_piece;
+    void *running_digest;     /* the digest of the rows so far */
+    bool has_digest_mismatch; /* the rows do not match the digest in `mark` */
 };
 
 /* ---- The background job ---- */
@@ -33,20 +34,21 @@ static void read_rows(void *job)
 {
     struct snapshot *s = job;
 
-    if (!s->rows) {
-        s->rows = store_snapshot_open(s->store, &s->mark);
-        s->more = s->rows ? store_snapshot_next(s->rows, &s->next) : 0;
+    if (!s->row_reader) {
+        s->row_reader = store_snapshot_open(s->store, &s->checkpoint_position);
+        s->next_row_result = s->row_reader ? store_snapshot_next(s->row_reader, &s->next_row) : 0;
         return;
     }
-    while (s->more > 0 && s->piece.size < SERVER_PIECE_BYTES) {
-        const struct store_row *row = &s->next;
-        stream_put_row(&s->piece, row->key, row->key_size, row->value, row->value_size);
-        server_auditor.count(s->audit, row);
-        s->more = store_snapshot_next(s->rows, &s->next);
+    while (s->next_row_result > 0 && s->read_ahead_piece.size < SERVER_PIECE_BYTES) {
+        const struct store_row *row = &s->next_row;
+        stream_put_row(&s->read_ahead_piece, row->key, row->key_size, row->value, row->value_size);
+        server_auditor.count_row(s->running_digest, row);
+        s->next_row_result = store_snapshot_next(s->row_reader, &s->next_row);
     }
-    if (s->more == 0 && !server_auditor.matches(s->audit, &s->mark)) {
-        s->is_wrong = true;
-        s->more = -RD_ECORRUPT;
+    if (s->next_row_result == 0 &&
+        !server_auditor.matches_digest(s->running_digest, &s->checkpoint_position)) {
+        s->has_digest_mismatch = true;
+        s->next_row_result = -RD_ECORRUPT;
     }
 }
 
@@ -61,23 +63,24 @@ void *server_snapshot_open(struct server *s, struct state_position *mark)
         return NULL;
     }
     struct snapshot *snapshot = mem_zalloc(sizeof *snapshot);
-    s->rows_readers++;
+    s->open_snapshot_count++;
     snapshot->store = s->store;
-    snapshot->audit = server_auditor.open();
+    snapshot->running_digest = server_auditor.open();
     snapshot->job = background_job_open(s->base, "raftd-rows", read_rows, snapshot);
     background_job_begin(snapshot->job);
     if (!background_job_collect(snapshot->job, server_file_timeout_ms(s->config))) {
         server_snapshot_close(s, snapshot);
         return NULL;
     }
-    if (!snapshot->rows) { /* the checkpoint's position cannot be read */
-        server_files_suspect(s, false);
+    if (!snapshot->row_reader) { /* the checkpoint's position cannot be read */
+        server_files_suspect_damage(s, false);
         server_snapshot_close(s, snapshot);
         return NULL;
     }
-    const struct store_applied *found = &snapshot->mark;
-    *mark = (struct state_position){found->at, found->revision, found->digest, false};
-    snapshot->mark.at = (struct raft_point){0}; /* the caller has its reference */
+    const struct store_applied *found = &snapshot->checkpoint_position;
+    *mark = (struct state_position){found->last_entry, found->revision, found->digest, false};
+    snapshot->checkpoint_position.last_entry =
+        (struct raft_log_point){0}; /* the caller has its reference */
     background_job_begin(snapshot->job);
     return snapshot;
 }
@@ -87,7 +90,7 @@ void *server_snapshot_of_memory(struct server *s, struct state_position *mark)
     struct snapshot *snapshot = mem_zalloc(sizeof *snapshot);
 
     *mark = node_applied_position(s->node);
-    snapshot->image = image_new(node_state(s->node), &mark->digest);
+    snapshot->memory_image = image_new(node_state(s->node), &mark->digest);
     return snapshot;
 }
 
@@ -100,7 +103,7 @@ bool server_snapshot_is_ready(void *snapshot)
 {
     const struct snapshot *s = snapshot;
 
-    return s->image || !background_job_is_busy(s->job) || background_job_collect(s->job, 0);
+    return s->memory_image || !background_job_is_busy(s->job) || background_job_collect(s->job, 0);
 }
 
 static void *open_snapshot(void *arg, raft_id to, struct state_position *mark)
@@ -115,7 +118,7 @@ static void *open_snapshot(void *arg, raft_id to, struct state_position *mark)
     if (snapshot) {
         log_notice("raftd",
                    "sending a snapshot: the log no longer has the entries that the node needs",
-                   LOG_U64("to", to), LOG_U64("index", mark->at.index),
+                   LOG_U64("to", to), LOG_U64("index", mark->log_point.index),
                    LOG_U64("revision", mark->revision));
     }
     return snapshot;
@@ -125,19 +128,19 @@ int server_snapshot_read(void *arg, void *snapshot, size_t bytes_max, struct buf
 {
     struct snapshot *s = snapshot;
 
-    if (s->image) {
-        return image_read(s->image, bytes_max, out);
+    if (s->memory_image) {
+        return image_read_rows(s->memory_image, bytes_max, out);
     }
     if (!server_snapshot_is_ready(s)) {
         return 1;
     }
-    const int more = s->more;
-    buf_put(out, s->piece.data, s->piece.size);
-    s->piece.size = 0;
+    const int more = s->next_row_result;
+    buf_put(out, s->read_ahead_piece.data, s->read_ahead_piece.size);
+    s->read_ahead_piece.size = 0;
     if (more > 0) {
         background_job_begin(s->job);
     } else if (more < 0 && more != -RD_ENOT_READY) {
-        server_files_suspect(arg, s->is_wrong);
+        server_files_suspect_damage(arg, s->has_digest_mismatch);
     }
     return more;
 }
@@ -146,14 +149,14 @@ int server_snapshot_read(void *arg, void *snapshot, size_t bytes_max, struct buf
 static void snapshot_free(struct server *s, struct snapshot *snapshot)
 {
     (void)background_job_close(snapshot->job, 0);
-    if (snapshot->rows) {
-        store_snapshot_close(snapshot->rows);
+    if (snapshot->row_reader) {
+        store_snapshot_close(snapshot->row_reader);
     }
-    server_auditor.close(snapshot->audit);
-    raft_point_done(&snapshot->mark.at);
-    buf_done(&snapshot->piece);
+    server_auditor.close(snapshot->running_digest);
+    raft_point_done(&snapshot->checkpoint_position.last_entry);
+    buf_done(&snapshot->read_ahead_piece);
     mem_free(snapshot);
-    s->rows_readers--;
+    s->open_snapshot_count--;
 }
 
 void server_snapshot_close(void *arg, void *snapshot)
@@ -161,8 +164,8 @@ void server_snapshot_close(void *arg, void *snapshot)
     struct snapshot *closed = snapshot;
     struct server *s = arg;
 
-    if (closed->image) {
-        image_free(closed->image);
+    if (closed->memory_image) {
+        image_free(closed->memory_image);
         mem_free(closed);
         return;
     }
@@ -174,7 +177,7 @@ void server_snapshot_close(void *arg, void *snapshot)
     s->closed_snapshots = closed;
 }
 
-static void free_closed(struct server *s, uint32_t wait_ms)
+static void free_closed_snapshots(struct server *s, uint32_t wait_ms)
 {
     for (struct snapshot **at = &s->closed_snapshots; *at;) {
         struct snapshot *closed = *at;
@@ -190,12 +193,12 @@ static void free_closed(struct server *s, uint32_t wait_ms)
 
 void server_snapshots_turn(struct server *s)
 {
-    free_closed(s, 0);
+    free_closed_snapshots(s, 0);
 }
 
-void server_snapshots_end(struct server *s)
+void server_snapshots_await_closed(struct server *s)
 {
-    free_closed(s, SERVER_READ_WAIT_MS);
+    free_closed_snapshots(s, SERVER_READ_WAIT_MS);
     if (s->closed_snapshots) {
         server_exit_on_hung_read(s);
     }
@@ -203,8 +206,8 @@ void server_snapshots_end(struct server *s)
 
 void server_set_snapshot_source(struct server *s)
 {
-    const struct node_source source = {s, open_snapshot, server_snapshot_read,
-                                       server_snapshot_close};
+    const struct snapshot_source source = {s, open_snapshot, server_snapshot_read,
+                                           server_snapshot_close};
 
-    node_set_source(s->node, &source);
+    node_set_snapshot_source(s->node, &source);
 }

@@ -2,13 +2,13 @@
 
 enum { TIMES_USUAL = 3 };
 
-void stall_committed(struct stall *s, uint64_t took_ms)
+void stall_record_commit(struct stall_commit_times *s, uint64_t took_ms)
 {
-    s->took_ms[s->next] = took_ms + 1;
-    s->next = (s->next + 1) % STALL_KEPT;
+    s->took_ms[s->next_index] = took_ms + 1;
+    s->next_index = (s->next_index + 1) % STALL_KEPT;
 }
 
-uint64_t stall_limit_ms(const struct stall *s, uint64_t timeout_ms)
+uint64_t stall_limit_ms(const struct stall_commit_times *s, uint64_t timeout_ms)
 {
     uint64_t usual = UINT64_MAX;
 

@@ -9,14 +9,14 @@
 
 enum { STALL_KEPT = 4 };
 
-struct stall {
+struct stall_commit_times {
     uint64_t took_ms[STALL_KEPT]; /* durations of the last commits, plus 1; 0 if unused */
-    uint32_t next;
+    uint32_t next_index;
 };
 
-void stall_committed(struct stall *s, uint64_t took_ms);
+void stall_record_commit(struct stall_commit_times *s, uint64_t took_ms);
 /* Returns after how many ms a commit counts as hanging: `timeout_ms`, or a multiple of the fastest
  * recent commit if that is longer. */
-uint64_t stall_limit_ms(const struct stall *s, uint64_t timeout_ms);
+uint64_t stall_limit_ms(const struct stall_commit_times *s, uint64_t timeout_ms);
 
 #endif

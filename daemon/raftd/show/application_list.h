@@ -9,13 +9,13 @@
     for (const struct application_row *(r) = (s)->application.rows;                                \
          (r) < (s)->application.rows + (s)->application.rows_count; (r)++)
 
-enum application_loss { LOSS_NONE, LOSS_STOPPED, LOSS_FAILED, LOSS_MAJORITY };
+enum application_end_kind { LOSS_NONE, LOSS_STOPPED, LOSS_FAILED, LOSS_MAJORITY };
 
 /* Returns whether the application runs or waits on `member`, and how it recently ended there. */
 struct application_instance { /* the instance of an application on one member */
-    bool runs, waits;
-    enum application_loss loss;
-    uint32_t loss_ms; /* time since that loss */
+    bool is_running, is_standby;
+    enum application_end_kind last_end_kind;
+    uint32_t ended_ms_ago; /* time since that loss */
 };
 struct application_instance application_instance_on(const struct report_status *s,
                                                     const struct application_row *r,
@@ -33,6 +33,6 @@ void application_list_put_outage(const struct report_status *s, const struct tab
 void application_list_add_records(struct report_status *s, const struct service_table *records,
                                   uint64_t down);
 /* Writes the field `applications` of `status`. */
-void application_list_put(struct jw *j, const struct report_status *s);
+void application_list_put_json(struct jw *j, const struct report_status *s);
 
 #endif

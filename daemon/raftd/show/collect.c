@@ -19,46 +19,46 @@ struct member_info {
     uint16_t protocol;
 };
 
-static struct member_info member_info_of(const struct server *s, raft_id id)
+static struct member_info get_member_info(const struct server *s, raft_id id)
 {
     if (id == s->config->node_id) {
-        return (struct member_info){s->config->uri, RAFTD_VERSION, PEER_PROTOCOL_MAX};
+        return (struct member_info){s->config->leader_uri, RAFTD_VERSION, PEER_PROTOCOL_MAX};
     }
     const struct peer_hello *hello = node_peer_hello(s->node, id);
-    return hello ? (struct member_info){hello->uri, hello->version, peer_protocol(hello)}
+    return hello ? (struct member_info){hello->uri, hello->version, peer_negotiate_protocol(hello)}
                  : (struct member_info){"", "", 0};
 }
 
-struct report_leader show_leader(const struct server *s, const struct node_public *p)
+struct report_leader show_get_leader_info(const struct server *s, const struct node_status *p)
 {
     const struct raft_member *member =
         membership_find(raft_membership(node_raft(s->node)), p->leader);
 
     return (struct report_leader){.address = member ? member->address : "",
-                                  .uri = p->leader ? member_info_of(s, p->leader).uri : "",
+                                  .uri = p->leader ? get_member_info(s, p->leader).uri : "",
                                   .name = node_member_name(s->node, p->leader),
                                   .label = node_label(s->node, p->leader)};
 }
 
 /* ---- Members ---- */
 
-static void collect_progress(const struct server *s, struct report_member *out)
+static void collect_replication_progress(const struct server *s, struct report_member *out)
 {
     struct raft_peer_view peer;
 
-    out->match_index = out->lag = out->contact_ms = REPORT_UNKNOWN;
+    out->match_index = out->lag_entries = out->last_contact_age_ms = REPORT_UNKNOWN;
     /* A leader knows nothing about the log of a member that has not answered in its term. This
      * node's own progress is always shown, because `raftctl wait` derives the end of the leader's
      * log from it. */
     if (!node_member_progress(s->node, out->id, &peer) ||
-        (!peer.contact && out->id != s->config->node_id)) {
+        (!peer.last_reply_at && out->id != s->config->node_id)) {
         return;
     }
-    raft_index last = node_progress_last(s->node);
+    raft_index last = node_leader_last_index(s->node);
     out->match_index = peer.match;
-    out->lag = last > peer.match ? last - peer.match : 0;
-    if (peer.contact) {
-        out->contact_ms = s->now > peer.contact ? s->now - peer.contact : 0;
+    out->lag_entries = last > peer.match ? last - peer.match : 0;
+    if (peer.last_reply_at) {
+        out->last_contact_age_ms = s->now > peer.last_reply_at ? s->now - peer.last_reply_at : 0;
     }
 }
 
@@ -67,16 +67,16 @@ static void collect_health(const struct node_health *health, struct report_membe
     for (uint32_t i = 0; i < health->count; i++) {
         const struct node_member_health *row = &health->members[i];
         if (row->id == out->id) {
-            out->answers = row->answers ? REPORT_YES : REPORT_NO;
+            out->is_responding = row->is_reachable ? REPORT_YES : REPORT_NO;
             out->silent_ms = row->silent_ms;
-            out->ability = row->ability;
+            out->write_ability = row->ability;
             /* a silent member's disk may have changed */
-            out->disk = row->answers ? peer_disk_text(row->disk) : NULL;
+            out->disk_state = row->is_reachable ? peer_disk_text(row->disk) : NULL;
         }
     }
 }
 
-static void collect_links(const struct mesh *mesh, struct report_member *out)
+static void collect_missing_links(const struct mesh *mesh, struct report_member *out)
 {
     raft_id *next = out->cannot_reach;
 
@@ -90,41 +90,42 @@ static void collect_links(const struct mesh *mesh, struct report_member *out)
 static void collect_member(const struct server *s, const struct raft_member *member,
                            const struct node_health *health, struct report_member *out)
 {
-    struct member_info info = member_info_of(s, member->id);
+    struct member_info info = get_member_info(s, member->id);
     bool is_self = member->id == s->config->node_id;
     static const struct uuid no_store;
-    bool invited = membership_is_invitation(&member->store);
+    bool invited = membership_is_invitation(&member->store_id);
 
     *out = (struct report_member){.id = member->id,
                                   .role = member->role,
                                   .auto_promote = member->auto_promote,
-                                  .added_index = member->session,
+                                  .added_index = member->added_at_index,
                                   .name = node_member_name(s->node, member->id),
                                   .label = node_label(s->node, member->id),
                                   .site = node_member_site(s->node, member->id),
                                   .address = member->address,
                                   .uri = info.uri,
                                   .version = info.version,
-                                  .protocol = info.protocol,
+                                  .protocol_version = info.protocol,
                                   .invited = invited,
-                                  .host = node_member_host(s->node, member->id),
-                                  .verdict = node_member_verdict(s->node, member->id),
+                                  .host_report = node_member_host(s->node, member->id),
+                                  .leadership_decision = node_member_verdict(s->node, member->id),
                                   .tls = node_member_tls(s->node, member->id),
-                                  .store = invited ? no_store : member->store,
+                                  .store_id = invited ? no_store : member->store_id,
                                   .connected = is_self || net_is_connected(s->net, member->id)};
-    collect_progress(s, out);
+    collect_replication_progress(s, out);
     if (!node_is_removed(s->node)) { /* the members refuse a removed node, so it cannot know */
         collect_health(health, out);
     }
     if (!out->connected) {
-        (void)snprintf(out->trouble, sizeof out->trouble, "%s", net_link_error(s->net, member->id));
+        (void)snprintf(out->link_error, sizeof out->link_error, "%s",
+                       net_link_error(s->net, member->id));
     }
 }
 
 /* Returns the membership that `members` shows, which is normally the committed one. After a
  * restart, that is unknown until there is a leader, so the membership in force is returned, because
  * operators need the list most during an outage. */
-static const struct raft_membership *membership_shown(const struct server *s)
+static const struct raft_membership *membership_to_display(const struct server *s)
 {
     const struct raft *r = node_raft(s->node);
     const struct raft_membership *committed = raft_membership_committed(r);
@@ -132,29 +133,29 @@ static const struct raft_membership *membership_shown(const struct server *s)
     return committed->members_count ? committed : raft_membership(r);
 }
 
-void show_members(const struct server *s, struct report_members *out)
+void show_collect_members(const struct server *s, struct report_members *out)
 {
-    const struct raft_membership *m = membership_shown(s);
+    const struct raft_membership *m = membership_to_display(s);
     struct node_health health;
     struct node_links links;
 
     node_health_get(s->node, s->now, &health);
     node_links_get(s->node, &health, &links);
-    out->index = m->index;
-    out->pending = raft_membership(node_raft(s->node))->index > m->index;
+    out->membership_index = m->index;
+    out->has_pending_change = raft_membership(node_raft(s->node))->index > m->index;
     out->count = m->members_count;
     out->applications = node_applications(s->node);
-    node_former_members(s->node, &out->former);
+    node_former_members(s->node, &out->former_members);
     for (uint32_t i = 0; i < m->members_count; i++) {
         collect_member(s, &m->members[i], &health, &out->rows[i]);
-        collect_links(&links.mesh, &out->rows[i]);
+        collect_missing_links(&links.mesh, &out->rows[i]);
     }
 }
 
-void show_clear_volatile_fields(struct node_public *p)
+void show_clear_volatile_fields(struct node_status *p)
 {
     p->lease_remaining_ms = 0;
-    p->contact_ms = 0;
+    p->leader_heard_ms_ago = 0;
     if (p->state == NODE_HANDING_OVER && p->is_leader) {
         p->state = NODE_LEADER;
     }
@@ -183,7 +184,7 @@ static uint64_t resident_bytes(void)
 /* Returns the number of open file descriptors. Before Linux 6.2 they have to be counted, which
  * takes 1 ms per thousand, so `*until`, the time of the next count, is then postponed in
  * proportion. */
-static uint64_t open_descriptors(mono_ms now, mono_ms *until)
+static uint64_t count_open_descriptors(mono_ms now, mono_ms *until)
 {
     struct stat st;
     uint64_t count = 0;
@@ -205,17 +206,17 @@ static uint64_t open_descriptors(mono_ms now, mono_ms *until)
 
 /* Fills in the process's resident memory and number of open files. The values are cached, because
  * every local user may ask at any rate. */
-static void collect_process(mono_ms now, struct report_status *out)
+static void collect_process_usage(mono_ms now, struct report_status *out)
 {
     static uint64_t rss_bytes, fds, until; /* shared by all servers of the process */
 
     if (now >= until) {
         until = now + PROCESS_VIEW_MS;
         rss_bytes = resident_bytes();
-        fds = open_descriptors(now, &until);
+        fds = count_open_descriptors(now, &until);
     }
     out->rss_bytes = rss_bytes;
-    out->fds = fds;
+    out->open_fds = fds;
 }
 
 /* ---- Certificates ---- */
@@ -233,23 +234,23 @@ struct report_date show_format_date(int64_t seconds)
     return date;
 }
 
-void show_certs(const struct server *s, struct report_tls *out)
+void show_collect_tls_status(const struct server *s, struct report_tls *out)
 {
     *out = (struct report_tls){.is_on = s->certs != NULL,
                                .is_optional = s->config->tls_optional,
-                               .https = s->config->http_https,
+                               .http_port_uses_tls = s->config->http_https,
                                .api_https = s->config->api_https};
     if (s->certs) {
-        struct tls_times times = tls_context_times(s->certs);
+        struct tls_validity_times times = tls_context_validity_times(s->certs);
         int64_t now = (int64_t)(mono_wall_ms() / 1000);
-        out->cert_from_s = times.cert_from;
-        out->ca_from_s = times.ca_from;
-        out->cert_until_s = times.cert_until;
-        out->cert_left_s = times.cert_until - now;
-        out->ca_until_s = times.ca_until;
-        out->ca_left_s = times.ca_until - now;
-        out->cert_until = show_format_date(times.cert_until);
-        out->ca_until = show_format_date(times.ca_until);
+        out->cert_valid_from_s = times.cert_valid_from;
+        out->ca_valid_from_s = times.first_ca_valid_from;
+        out->cert_expires_at_s = times.cert_expires_at;
+        out->cert_left_s = times.cert_expires_at - now;
+        out->ca_expires_at_s = times.first_ca_expires_at;
+        out->ca_left_s = times.first_ca_expires_at - now;
+        out->cert_expiry_date = show_format_date(times.cert_expires_at);
+        out->ca_expiry_date = show_format_date(times.first_ca_expires_at);
     }
 }
 
@@ -266,7 +267,7 @@ static void collect_disk(const struct server *s, struct report_status *out)
     out->log_commit_p50_us = stats.commit_p50_us;
     out->log_commit_p99_us = stats.commit_p99_us;
     out->free_bytes = stats.free_bytes == UINT64_MAX ? REPORT_UNKNOWN : stats.free_bytes;
-    out->reserve_bytes = space.log_bytes + space.state_bytes;
+    out->reserve_bytes = space.log_reserved_bytes + space.state_reserved_bytes;
     out->log_bytes = stats.log_bytes;
     out->state_bytes = stats.state_bytes;
     out->state_used_bytes = state_bytes(node_state(s->node));
@@ -275,7 +276,7 @@ static void collect_disk(const struct server *s, struct report_status *out)
 
 /* Appends to p->reason that the storage quota is full, if it is. Only `status` shows this reason,
  * because it never explains a refused claim. */
-static void collect_quota(const struct server *s, struct node_public *p)
+static void append_quota_warning(const struct server *s, struct node_status *p)
 {
     struct buf reason = BUF_INIT;
 
@@ -286,75 +287,75 @@ static void collect_quota(const struct server *s, struct node_public *p)
     buf_done(&reason);
 }
 
-static void collect_data(const struct server *s, const struct lock_scan *scan,
-                         struct report_status *out)
+static void collect_log_and_state_stats(const struct server *s, const struct lock_scan *scan,
+                                        struct report_status *out)
 {
     const struct state *state = node_state(s->node);
     struct raft_view view;
 
     raft_view_get(node_raft(s->node), &view);
     out->cluster = view.cluster;
-    out->commit = view.commit;
-    out->applied = state_index(state);
-    out->last_index = view.last;
+    out->commit_index = view.commit;
+    out->applied_index = state_applied_index(state);
+    out->last_index = view.last_index;
     out->first_index =
-        view.last ? view.base + 1 : 0; /* above `last` when all entries were trimmed */
+        view.last_index ? view.base_index + 1 : 0; /* above `last` when all entries were trimmed */
     out->revision = state_revision(state);
-    out->digest_index = state_index(state);
+    out->digest_index = state_applied_index(state);
     out->digest = state_digest(state);
-    out->level = state_level(state);
-    out->keys = state_keys(state);
-    out->leases = state_leases(state);
+    out->feature_level = state_level(state);
+    out->keys = state_key_count(state);
+    out->leases = state_lease_count(state);
     out->key_watches = watch_count(state_watches(state));
-    out->history = state_history(state);
-    out->history_max_bytes = s->config->history_bytes;
+    out->key_history = state_get_history_stats(state);
+    out->history_max_bytes = s->config->key_history_bytes;
     out->locks = state_lock_queue_count(state);
-    out->abandoned_locks = scan->abandoned;
-    out->flapping_locks = scan->flapping;
-    out->stuck_locks = scan->stuck;
-    out->leftover_locks = scan->leftover;
-    out->no_standby_locks = scan->no_standby;
-    out->paused_locks = scan->paused;
+    out->abandoned_locks = scan->abandoned_count;
+    out->flapping_locks = scan->flapping_count;
+    out->stuck_locks = scan->stuck_count;
+    out->leftover_unit_locks = scan->stuck_former_holder_count;
+    out->no_standby_locks = scan->no_standby_count;
+    out->paused_locks = scan->paused_count;
 }
 
 /* Fills out->maintenance if a member is in maintenance. out->members must be filled first. */
 static void collect_maintenance(const struct server *s, struct report_status *out)
 {
     struct permit permit;
-    const raft_id id = node_in_maintenance(s->node, &permit);
+    const raft_id id = node_maintenance_member(s->node, &permit);
 
     for (uint32_t i = 0; i < out->members.count; i++) {
         const struct report_member *m = &out->members.rows[i];
 
         if (id && m->id == id) {
-            out->maintenance = (struct report_maintenance){m->id, m->name, permit.since_ms,
+            out->maintenance = (struct report_maintenance){m->id, m->name, permit.granted_at_ms,
                                                            permit_age_ms(&permit, mono_wall_ms())};
         }
     }
 }
 
-void show_record_claim(struct server *s, const struct node_public *p)
+void show_record_leader_claim(struct server *s, const struct node_status *p)
 {
     if (p->is_leader) {
-        node_claim_issued(s->node);
+        node_record_issued_claim(s->node);
     }
 }
 
-static void collect_groups(const struct server *s, struct report_status *out)
+static void collect_lease_cgroups(const struct server *s, struct report_status *out)
 {
     const struct config_list *list = &s->config->api_lease_cgroups;
 
-    for (; out->groups_count < list->count; out->groups_count++) {
-        const char *path = list->items[out->groups_count];
+    for (; out->lease_cgroups_count < list->count; out->lease_cgroups_count++) {
+        const char *path = list->items[out->lease_cgroups_count];
 
-        out->groups[out->groups_count] =
-            (struct report_cgroup){.path = path,
-                                   .leases = owners_leases(s->owners, path),
-                                   .trouble = server_cgroups_trouble(s->config, s->owners, path)};
+        out->lease_cgroups[out->lease_cgroups_count] = (struct report_cgroup){
+            .path = path,
+            .lease_count = owners_count_leases(s->lease_owners, path),
+            .config_error = server_cgroups_find_problem(s->config, s->lease_owners, path)};
     }
 }
 
-static void collect_addresses(const struct config_list *listen, const char **out)
+static void collect_listen_addresses(const struct config_list *listen, const char **out)
 {
     static_assert((int)CONFIG_LIST_MAX <= (int)REPORT_LISTEN_MAX, "the list fits");
     for (uint32_t i = 0; i < listen->count; i++) {
@@ -362,59 +363,61 @@ static void collect_addresses(const struct config_list *listen, const char **out
     }
 }
 
-static struct report_limit collect_limit(const struct client_limit *l, mono_ms now)
+static struct report_limit make_limit_report(const struct client_limit *l, mono_ms now)
 {
-    return (struct report_limit){l->name, l->advice, l->value, now < l->reached_until};
+    return (struct report_limit){l->name, l->advice, l->value, now < l->counts_as_reached_until};
 }
 
-static void collect_limits(const struct server *s, struct report_status *out)
+static void collect_client_limits(const struct server *s, struct report_status *out)
 {
     static_assert((int)LIMITS <= (int)REPORT_LIMITS_MAX, "they fit");
     static_assert((int)ADMIN_LIMITS <= (int)REPORT_LIMITS_MAX, "they fit");
     for (uint32_t i = 0; i < LIMITS; i++) {
-        out->api_limits[out->api_limits_count++] = collect_limit(&api_limits(s->api)[i], s->now);
+        out->api_limits[out->api_limits_count++] =
+            make_limit_report(&api_limits(s->api)[i], s->now);
     }
     for (uint32_t i = 0; i < ADMIN_LIMITS; i++) {
         out->admin_limits[out->admin_limits_count++] =
-            collect_limit(&admin_limits(s->admin)[i], s->now);
+            make_limit_report(&admin_limits(s->admin)[i], s->now);
     }
-    out->admin_connections = admin_connections(s->admin);
+    out->admin_connections = admin_connection_count(s->admin);
 }
 
-void show_status(struct server *s, bool shows_locks, struct report_status *out)
+void show_collect_status(struct server *s, bool shows_locks, struct report_status *out)
 {
     struct lock_scan locks;
 
     lock_scan_all(s->node, s->now, mono_wall_ms(), &locks);
-    *out = (struct report_status){.cluster_name = s->config->cluster_name,
-                                  .id = s->config->node_id,
-                                  .name = s->config->node_name,
-                                  .address = node_address(s->node),
-                                  .uri = s->config->uri,
-                                  .listen = s->bound_address,
-                                  .only_local = s->only_local,
-                                  .drained = s->calls.is_drained,
-                                  .config_known = s->file.state != SERVER_FILE_UNKNOWN,
-                                  .config_loads = s->file.state == SERVER_FILE_VALID,
-                                  .needs_restart = buf_str(&s->file.needs_restart),
-                                  .store = s->info.store,
-                                  .disk_format = s->info.format,
-                                  .uptime_ms = s->now - s->ready_at};
-    collect_limits(s, out);
-    collect_process(s->now, out);
-    collect_addresses(&s->config->http_listen, out->http);
-    collect_addresses(&s->config->api_listen, out->api);
-    collect_addresses(&s->config->dns_listen, out->dns);
+    *out =
+        (struct report_status){.cluster_name = s->config->cluster_name,
+                               .id = s->config->node_id,
+                               .name = s->config->node_name,
+                               .address = node_address(s->node),
+                               .uri = s->config->leader_uri,
+                               .listen_address = s->bound_address,
+                               .listens_only_locally = s->is_loopback_only,
+                               .drained = s->calls.is_drained,
+                               .config_was_checked = s->config_file.validity != SERVER_FILE_UNKNOWN,
+                               .config_is_valid = s->config_file.validity == SERVER_FILE_VALID,
+                               .keys_needing_restart = buf_str(&s->config_file.restart_options),
+                               .store_id = s->store_info.store_id,
+                               .disk_format = s->store_info.format,
+                               .uptime_ms = s->now - s->ready_at};
+    collect_client_limits(s, out);
+    collect_process_usage(s->now, out);
+    collect_listen_addresses(&s->config->http_listen, out->http_addresses);
+    collect_listen_addresses(&s->config->api_listen, out->api_addresses);
+    collect_listen_addresses(&s->config->dns_listen, out->dns_addresses);
     config_api_url(s->config, out->address, out->api_url, sizeof out->api_url);
-    node_public_get(s->node, s->now, &out->public);
-    out->leader = show_leader(s, &out->public);
-    show_members(s, &out->members);
+    node_status_get(s->node, s->now, &out->node_state);
+    out->leader = show_get_leader_info(s, &out->node_state);
+    show_collect_members(s, &out->members);
     collect_disk(s, out);
-    collect_quota(s, &out->public);
-    collect_data(s, &locks, out);
+    append_quota_warning(s, &out->node_state);
+    collect_log_and_state_stats(s, &locks, out);
     collect_maintenance(s, out);
-    collect_groups(s, out);
-    show_certs(s, &out->tls);
-    show_applications(s, out);
-    show_problems(s, &locks, shows_locks, out);
+    collect_lease_cgroups(s, out);
+    show_collect_tls_status(s, &out->tls);
+    show_collect_applications(s, out);
+    show_collect_problems(s, &locks, shows_locks, out);
 }

@@ -9,13 +9,13 @@
 #include "core/node/node.h"
 
 /* Writes a member's id, or null if it is 0. */
-void lock_changes_put_member(struct jw *j, const char *key, raft_id member);
+void lock_changes_put_member_id(struct jw *j, const char *key, raft_id member);
 /* Writes the field "ID": "NAME" of an object that maps member ids to names. Writes nothing if the
  * name is empty. */
-void lock_changes_put_name(struct jw *j, raft_id id, const char *name);
+void lock_changes_put_member_name(struct jw *j, raft_id id, const char *name);
 /* Writes the object `member_names`, which maps ids to names, and `former_names` for the removed
  * members. */
-void lock_changes_put_names(struct jw *j, const struct node *node);
+void lock_changes_put_member_names(struct jw *j, const struct node *node);
 void lock_changes_put_former_names(struct jw *j, const struct node_former_list *former);
 /* Adds to a lock's entry in a list whether the lock flaps, and a short form of its last `most`
  * changes. `r` may be NULL. */

@@ -29,20 +29,20 @@ enum lock_list_access {
     LOCK_LIST_ALL,
 };
 
-struct lock_view {
+struct lock_list_context {
     const struct node *node;
-    enum lock_list_access access;
-    uint64_t now_ms; /* wall clock */
+    enum lock_list_access access_level;
+    uint64_t wall_now_ms; /* wall clock */
     mono_ms now;
-    const struct leader_history *leaders;
-    bool has_report; /* the last poll had a report from a leader */
+    const struct leader_history *leader_history;
+    bool has_leader_report; /* the last poll had a report from a leader */
 };
 
 /* Appends the overview's lists of locks, leases and jobs as JSON fields, without enclosing braces.
  * Returns the number of steps that it took, as a measure of its cost. */
-uint32_t lock_list_put(struct buf *out, const struct lock_view *v);
+uint32_t lock_list_put(struct buf *out, const struct lock_list_context *v);
 /* Writes one page of the list of locks, starting at the name `from`, without their changes. If more
  * locks follow, the field `next` has the first name of the next page. */
-void lock_list_put_page(struct jw *j, const struct lock_view *v, struct cursor from);
+void lock_list_put_page(struct jw *j, const struct lock_list_context *v, struct cursor from);
 
 #endif

@@ -8,16 +8,16 @@
 #include "core/raft/membership.h"
 #include "raftd/show/show.h"
 
-/* Saves a copy of the Raft state in s->seen_view. If an assertion fails in a later turn, its
+/* Saves a copy of the Raft state in s->last_raft_view. If an assertion fails in a later turn, its
  * message uses this copy, because reading the node could fail again. */
 static void save_raft_view(struct server *s)
 {
-    raft_view_get(node_raft(s->node), &s->seen_view);
+    raft_view_get(node_raft(s->node), &s->last_raft_view);
 }
 
-void show_status_line(struct server *s)
+void show_send_systemd_status(struct server *s)
 {
-    const struct node_public *p = &s->seen;
+    const struct node_status *p = &s->logged_status;
     struct buf text = BUF_INIT;
 
     buf_printf(&text, "%s: %s, term %llu", node_label(s->node, s->config->node_id).text,
@@ -27,59 +27,61 @@ void show_status_line(struct server *s)
     }
     buf_printf(&text, "%s%s%s", s->calls.is_drained ? ", drained" : "", p->reason[0] ? ": " : "",
                p->reason);
-    systemd_status(s->systemd, buf_str(&text));
+    systemd_send_status(s->systemd, buf_str(&text));
     buf_done(&text);
 }
 
 /* Returns a log field with the name of a member. The log omits the field if the name is unknown. */
-static struct log_field name_field(const struct server *s, const char *key, raft_id id)
+static struct log_field member_name_log_field(const struct server *s, const char *key, raft_id id)
 {
     return LOG_STR(key, node_member_name(s->node, id));
 }
 
-void show_log_lines_begin(struct server *s)
+void show_init_change_logging(struct server *s)
 {
     save_raft_view(s);
-    node_public_get(s->node, s->now, &s->seen);
-    show_status_line(s);
+    node_status_get(s->node, s->now, &s->logged_status);
+    show_send_systemd_status(s);
 }
 
 static void log_state_change(struct server *s, const struct node_out *out)
 {
-    struct node_public p;
+    struct node_status p;
 
-    node_public_get(s->node, s->now, &p);
-    if (p.state == s->seen.state && p.term == s->seen.term && p.leader == s->seen.leader &&
-        p.is_leader == s->seen.is_leader) {
+    node_status_get(s->node, s->now, &p);
+    if (p.state == s->logged_status.state && p.term == s->logged_status.term &&
+        p.leader == s->logged_status.leader && p.is_leader == s->logged_status.is_leader) {
         return;
     }
-    if (p.state != s->seen.state || p.leader != s->seen.leader) {
-        log_notice("raft", p.state != s->seen.state ? "role changed" : "leader changed",
+    if (p.state != s->logged_status.state || p.leader != s->logged_status.leader) {
+        log_notice("raft", p.state != s->logged_status.state ? "role changed" : "leader changed",
                    LOG_STR("state", node_state_text(p.state)),
-                   LOG_STR("was", node_state_text(s->seen.state)), LOG_U64("term", p.term),
-                   LOG_U64("leader", p.leader), name_field(s, "leader_name", p.leader),
-                   LOG_U64("last_index", s->seen_view.last),
-                   LOG_U64("commit_index", s->seen_view.commit), LOG_STR("why", out->reason),
-                   LOG_STR("now", p.reason));
+                   LOG_STR("was", node_state_text(s->logged_status.state)), LOG_U64("term", p.term),
+                   LOG_U64("leader", p.leader), member_name_log_field(s, "leader_name", p.leader),
+                   LOG_U64("last_index", s->last_raft_view.last_index),
+                   LOG_U64("commit_index", s->last_raft_view.commit),
+                   LOG_STR("why", out->role_change_reason), LOG_STR("now", p.reason));
     }
-    s->counts.leaderships += p.state == NODE_LEADER && s->seen.state != NODE_LEADER &&
-                             s->seen.state != NODE_HANDING_OVER;
+    s->counts.times_became_leader += p.state == NODE_LEADER &&
+                                     s->logged_status.state != NODE_LEADER &&
+                                     s->logged_status.state != NODE_HANDING_OVER;
     if (p.leader && (p.leader != s->known_leader || p.term != s->known_term)) {
         s->counts.leader_changes++;
         s->known_leader = p.leader;
         s->known_term = p.term;
     }
-    s->seen = p;
-    show_status_line(s);
+    s->logged_status = p;
+    show_send_systemd_status(s);
 }
 
-static void log_successor(const struct server *s, const struct node_out *out)
+static void log_completed_handover(const struct server *s, const struct node_out *out)
 {
     struct buf warning = BUF_INIT;
 
     log_notice("raft", "handed over", LOG_U64("to", out->handover.to),
-               name_field(s, "to_name", out->handover.to), LOG_U64("term", out->handover.term));
-    show_warn_of_successor(s, out->handover.to, out->handover.host, &warning);
+               member_name_log_field(s, "to_name", out->handover.to),
+               LOG_U64("term", out->handover.term));
+    show_warn_unfit_successor(s, out->handover.to, out->handover.host, &warning);
     if (warning.size) {
         log_warning("raft", "the new leader does not suit the application",
                     LOG_STR("why", buf_str(&warning)));
@@ -87,7 +89,7 @@ static void log_successor(const struct server *s, const struct node_out *out)
     buf_done(&warning);
 }
 
-static void log_handover(struct server *s, const struct node_out *out)
+static void log_handover_result(struct server *s, const struct node_out *out)
 {
     if (out->handover.code) {
         s->counts.handovers_failed++;
@@ -96,7 +98,7 @@ static void log_handover(struct server *s, const struct node_out *out)
     } else {
         s->counts.handovers++;
         if (out->handover.to) {
-            log_successor(s, out);
+            log_completed_handover(s, out);
         } else { /* the successor is not known */
             log_notice("raft", "handed over, and removed", LOG_U64("term", out->handover.term));
         }
@@ -120,17 +122,21 @@ static void log_handover_reason(const struct server *s, const struct node_out *o
         [HANDOVER_REASON_DAMAGED] = "the files of this leader are damaged: handing over",
         [HANDOVER_REASON_PRIORITY] = "a voter has a higher priority: handing over to it"};
 
-    if (out->began.reason == HANDOVER_REASON_LINKS) {
+    if (out->auto_handover.reason == HANDOVER_REASON_LINKS) {
         log_warning("raft", "no link to a member: handing over to a voter that reaches it",
-                    LOG_U64("member", out->began.member), name_field(s, "name", out->began.member),
-                    LOG_U64("to", out->began.to), name_field(s, "to_name", out->began.to));
-    } else if (texts[out->began.reason]) {
-        log_notice("raft", texts[out->began.reason], LOG_STR("application", out->began.application),
-                   LOG_U64("to", out->began.to), name_field(s, "to_name", out->began.to));
+                    LOG_U64("member", out->auto_handover.member),
+                    member_name_log_field(s, "name", out->auto_handover.member),
+                    LOG_U64("to", out->auto_handover.to),
+                    member_name_log_field(s, "to_name", out->auto_handover.to));
+    } else if (texts[out->auto_handover.reason]) {
+        log_notice("raft", texts[out->auto_handover.reason],
+                   LOG_STR("application", out->auto_handover.application),
+                   LOG_U64("to", out->auto_handover.to),
+                   member_name_log_field(s, "to_name", out->auto_handover.to));
     }
 }
 
-static void log_snapshot(const struct server *s, const struct node_out *out)
+static void log_snapshot_send_result(const struct server *s, const struct node_out *out)
 {
     static const struct {
         enum log_level level;
@@ -147,11 +153,13 @@ static void log_snapshot(const struct server *s, const struct node_out *out)
              "nothing: if the receiver answers and still needs a snapshot, a new one is sent"},
     };
 
-    log_write(ends[out->snapshot.how].level, "raftd", ends[out->snapshot.how].text,
-              LOG_U64("to", out->snapshot.to), name_field(s, "to_name", out->snapshot.to),
-              LOG_U64("index", out->snapshot.index), LOG_U64("bytes", out->snapshot.bytes),
-              LOG_U64("took_ms", out->snapshot.took_ms),
-              LOG_STR("do", ends[out->snapshot.how].advice), LOG_END);
+    log_write(ends[out->ended_snapshot.outcome].level, "raftd",
+              ends[out->ended_snapshot.outcome].text, LOG_U64("to", out->ended_snapshot.to),
+              member_name_log_field(s, "to_name", out->ended_snapshot.to),
+              LOG_U64("index", out->ended_snapshot.index),
+              LOG_U64("bytes", out->ended_snapshot.bytes),
+              LOG_U64("took_ms", out->ended_snapshot.took_ms),
+              LOG_STR("do", ends[out->ended_snapshot.outcome].advice), LOG_END);
 }
 
 /* Logs a warning if this node's address in the membership differs from the one that it advertises,
@@ -171,23 +179,23 @@ static void warn_of_address_mismatch(const struct server *s, const struct raft_m
     }
 }
 
-static void log_membership(struct server *s)
+static void log_membership_change(struct server *s)
 {
     const struct raft_membership *m = raft_membership_committed(node_raft(s->node));
     struct buf text = BUF_INIT, names = BUF_INIT;
 
-    if (m->index == s->seen_membership) {
+    if (m->index == s->logged_membership_index) {
         return;
     }
     for (uint32_t i = 0; i < m->members_count; i++) {
         buf_printf(&text, "%s%u=%s", i ? " " : "", m->members[i].id,
-                   membership_is_invitation(&m->members[i].store)
+                   membership_is_invitation(&m->members[i].store_id)
                        ? "invited"
                        : report_role_text(m->members[i].role));
         if (node_member_name(s->node, m->members[i].id)[0]) {
             buf_printf(
                 &names, "%s%s", names.size ? ", " : "",
-                human_node_text(m->members[i].id, node_member_name(s->node, m->members[i].id))
+                human_name_with_id(m->members[i].id, node_member_name(s->node, m->members[i].id))
                     .text);
         }
     }
@@ -195,25 +203,25 @@ static void log_membership(struct server *s)
                LOG_STR("members", buf_str(&text)), LOG_STR("names", buf_str(&names)));
     buf_done(&text);
     buf_done(&names);
-    s->seen_membership = m->index;
+    s->logged_membership_index = m->index;
     warn_of_address_mismatch(s, m);
-    server_address_review(s);
+    server_check_reachability(s);
 }
 
-void show_log_lines_turn(struct server *s, const struct node_out *out)
+void show_log_turn_changes(struct server *s, const struct node_out *out)
 {
     save_raft_view(s);
-    (void)show_is_starting(s); /* notices the end of the start, before any later fault */
-    log_membership(s);
+    (void)show_node_just_started(s); /* notices the end of the start, before any later fault */
+    log_membership_change(s);
     log_handover_reason(s, out);
-    if (out->handover.over) {
-        log_handover(s, out);
+    if (out->handover.has_ended) {
+        log_handover_result(s, out);
     }
-    if (out->snapshot.how) {
-        s->counts.snapshots_sent += out->snapshot.how == NODE_SNAPSHOT_INSTALLED;
-        log_snapshot(s, out);
+    if (out->ended_snapshot.outcome) {
+        s->counts.snapshots_sent += out->ended_snapshot.outcome == NODE_SNAPSHOT_INSTALLED;
+        log_snapshot_send_result(s, out);
     }
-    if (out->changed) {
+    if (out->status_changed) {
         log_state_change(s, out);
     }
 }

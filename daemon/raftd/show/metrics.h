@@ -12,19 +12,19 @@
 
 struct metrics_view {
     struct report_status status;
-    struct server_counts counts;
+    struct server_counts server_counts;
     struct http_stats http;
     struct api_stats api;
     struct dns_stats dns;
     struct call_count writes, reads;
-    struct call_delays delays;
+    struct renewal_delay_histogram lock_renewal_delays;
     uint64_t watches_cancelled; /* this and the next two are of the admin socket */
-    uint32_t watches, holders;
-    uint64_t group_leases, group_revocations;
+    uint32_t admin_watch_count, leader_claim_holders;
+    uint64_t cgroup_leases, cgroup_revocations;
     struct lock_scan locks; /* empty if the names of locks are hidden */
     struct run_list jobs;
-    uint64_t backup_succeeded_s; /* since 1970; 0: never */
-    double started_s, cpu_s;     /* wall clock time of the start; CPU time used */
+    uint64_t last_backup_time_s;        /* since 1970; 0: never */
+    double process_start_time_s, cpu_s; /* wall clock time of the start; CPU time used */
 };
 
 void metrics_put(struct buf *out, const struct metrics_view *view);

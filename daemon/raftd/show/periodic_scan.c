@@ -27,16 +27,17 @@ static void report_reached_limits(struct server *s, const struct report_status *
     buf_done(&detail);
 }
 
-void show_scan_turn(struct server *s)
+void show_scan_problems_if_due(struct server *s)
 {
     struct report_status status;
 
-    if (s->now < s->problems.scan_at) {
+    if (s->now < s->problems.next_scan_at) {
         return;
     }
-    show_status(s, true, &status);
+    show_collect_status(s, true, &status);
     report_reached_limits(s, &status);
     s->problems.list = status.problems;
-    s->problems.scan_at = s->now + max_u32(SCAN_INTERVAL_MS, s->problems.steps / SCAN_STEPS_PER_MS);
+    s->problems.next_scan_at =
+        s->now + max_u32(SCAN_INTERVAL_MS, s->problems.last_lock_scan_steps / SCAN_STEPS_PER_MS);
     show_update_problem_history(s);
 }

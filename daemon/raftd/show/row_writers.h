@@ -10,7 +10,7 @@
 #include "raftd/show/report.h"
 
 /* Returns the JSON key of a row, which is the part of its name after the last dot. */
-static inline const char *row_key(const char *name)
+static inline const char *json_key_from_path(const char *name)
 {
     const char *dot = strrchr(name, '.');
 
@@ -18,13 +18,13 @@ static inline const char *row_key(const char *name)
 }
 
 /* Writes the number, or null if it is REPORT_UNKNOWN. */
-static inline void put_known(struct jw *j, const char *key, uint64_t v)
+static inline void put_null_if_unknown(struct jw *j, const char *key, uint64_t v)
 {
     jw_u64_or_null(j, key, v != REPORT_UNKNOWN, v);
 }
 
 /* Writes the number, or null if it is 0. This suits ids and terms, where 0 stands for none. */
-static inline void put_nonzero(struct jw *j, const char *key, uint64_t v)
+static inline void put_null_if_zero(struct jw *j, const char *key, uint64_t v)
 {
     jw_u64_or_null(j, key, v != 0, v);
 }
@@ -51,31 +51,34 @@ static inline void put_uuid(struct jw *j, const char *key, const struct uuid *u)
     jw_str(j, key, uuid_is_set(u) ? UUID_TEXT(u) : NULL);
 }
 
-#define ROW_U64(name, value, help) jw_u64(j, row_key(name), value);
-#define ROW_I64(name, value, help) jw_i64(j, row_key(name), value);
-#define ROW_BOOL(name, value, help) jw_bool(j, row_key(name), value);
-#define ROW_TEXT(name, value, help) jw_str(j, row_key(name), value);
-#define ROW_U64_IF(name, condition, value, help) jw_u64_or_null(j, row_key(name), condition, value);
+#define ROW_U64(name, value, help) jw_u64(j, json_key_from_path(name), value);
+#define ROW_I64(name, value, help) jw_i64(j, json_key_from_path(name), value);
+#define ROW_BOOL(name, value, help) jw_bool(j, json_key_from_path(name), value);
+#define ROW_TEXT(name, value, help) jw_str(j, json_key_from_path(name), value);
+#define ROW_U64_IF(name, condition, value, help)                                                   \
+    jw_u64_or_null(j, json_key_from_path(name), condition, value);
 #define ROW_BOOL_IF(name, condition, value, help)                                                  \
-    put_bool_or_null(j, row_key(name), condition, value);
-#define ROW_TEXT_OR_NULL(name, value, help) jw_str_or_null(j, row_key(name), value);
-#define ROW_NONZERO_OR_NULL(name, value, help) put_nonzero(j, row_key(name), value);
-#define ROW_KNOWN_OR_NULL(name, value, help) put_known(j, row_key(name), value);
-#define ROW_UUID(name, pointer, help) put_uuid(j, row_key(name), pointer);
-#define ROW_NONZERO_OR_ABSENT(name, value, help) put_unless_zero(j, row_key(name), value);
-#define ROW_CUSTOM(name, type, writer, value, help) writer(j, row_key(name), value);
-#define ROW_FLAG(name, value, help) jw_flag(j, row_key(name), value);
+    put_bool_or_null(j, json_key_from_path(name), condition, value);
+#define ROW_TEXT_OR_NULL(name, value, help) jw_str_or_null(j, json_key_from_path(name), value);
+#define ROW_NONZERO_OR_NULL(name, value, help) put_null_if_zero(j, json_key_from_path(name), value);
+#define ROW_KNOWN_OR_NULL(name, value, help)                                                       \
+    put_null_if_unknown(j, json_key_from_path(name), value);
+#define ROW_UUID(name, pointer, help) put_uuid(j, json_key_from_path(name), pointer);
+#define ROW_NONZERO_OR_ABSENT(name, value, help)                                                   \
+    put_unless_zero(j, json_key_from_path(name), value);
+#define ROW_CUSTOM(name, type, writer, value, help) writer(j, json_key_from_path(name), value);
+#define ROW_FLAG(name, value, help) jw_bool_if_true(j, json_key_from_path(name), value);
 #define ROW_OBJECT(name, help, ...)                                                                \
-    jw_object(j, row_key(name));                                                                   \
+    jw_object(j, json_key_from_path(name));                                                        \
     __VA_ARGS__ jw_object_end(j);
 #define ROW_OBJECT_IF(name, condition, help, ...)                                                  \
     if (condition) {                                                                               \
         ROW_OBJECT(name, help, __VA_ARGS__)                                                        \
     } else {                                                                                       \
-        jw_null(j, row_key(name));                                                                 \
+        jw_null(j, json_key_from_path(name));                                                      \
     }
 #define ROW_OBJECTS(name, item, array, count, help, ...)                                           \
-    jw_array(j, row_key(name));                                                                    \
+    jw_array(j, json_key_from_path(name));                                                         \
     for (typeof (&*(array))(item) = (array); (item) < (array) + (count); (item)++) {               \
         jw_object(j, NULL);                                                                        \
         __VA_ARGS__ jw_object_end(j);                                                              \

@@ -6,14 +6,14 @@
 #include "base/jw.h"
 #include "core/node/node.h"
 
-struct service_view {
+struct service_json_context {
     const struct node *node; /* for the names of members */
     service_time now;
-    bool is_privileged; /* the client is privileged, so it may see the output of scripts */
-    bool has_report;    /* a leader has reported; otherwise the record is not current */
+    bool is_privileged;     /* the client is privileged, so it may see the output of scripts */
+    bool has_leader_report; /* a leader has reported; otherwise the record is not current */
 };
 
 /* Writes the service record as the JSON field `record`. Writes nothing if `r` is NULL. */
-void service_json_put(struct jw *j, const struct service_record *r, struct service_view v);
+void service_json_put(struct jw *j, const struct service_record *r, struct service_json_context v);
 
 #endif

@@ -7,7 +7,7 @@
 
 /* In a reason, @ is the member, $ the leader, # the application, and % the time that is left. */
 static const struct {
-    const char *word, *reason;
+    const char *json_name, *reason;
 } verdict_texts[VOTER_VERDICTS] = {
     [VOTER_LACKS] = {"lacks", "@ lacks #"},
     [VOTER_SUSPECT] = {"suspect", "@ is suspect after a loss of #" RESTART_THERE},
@@ -43,23 +43,23 @@ static const struct {
 
 /* Returns the label of the application that the verdict on `m` is about. The label is empty if the
  * verdict has no application, or if this node does not know that application yet. */
-static struct application_label subject_of(const struct report_members *all,
-                                           const struct report_member *m)
+static struct application_label verdict_application_label(const struct report_members *all,
+                                                          const struct report_member *m)
 {
     TABLE_EACH (a, all->applications) {
-        if (application_key_hash(&a->key) == m->verdict.subject) {
+        if (application_key_hash(&a->key) == m->leadership_decision.application_hash) {
             return application_label(&a->key);
         }
     }
     return (struct application_label){""};
 }
 
-static void put_leader(const struct report_members *all, struct buf *out)
+static void put_leader_label(const struct report_members *all, struct buf *out)
 {
     const struct application_table *t = all->applications;
 
     for (const struct report_member *m = all->rows; m < all->rows + all->count; m++) {
-        if (table_index_of(t, m->id) == t->leader) {
+        if (table_member_index(t, m->id) == t->leader_index) {
             buf_put_str(out, m->label.text);
         }
     }
@@ -68,19 +68,19 @@ static void put_leader(const struct report_members *all, struct buf *out)
 bool verdict_put_reason(const struct report_members *all, const struct report_member *m,
                         struct buf *out)
 {
-    const char *reason = verdict_texts[m->verdict.verdict].reason;
+    const char *reason = verdict_texts[m->leadership_decision.verdict].reason;
 
     for (const char *c = reason; c && *c; c++) {
         if (*c == '@') {
             buf_put_str(out, m->label.text);
         } else if (*c == '$') {
-            put_leader(all, out);
+            put_leader_label(all, out);
         } else if (*c == '#') {
-            const struct application_label label = subject_of(all, m);
+            const struct application_label label = verdict_application_label(all, m);
 
             buf_put_str(out, label.text[0] ? label.text : "an application");
         } else if (*c == '%') {
-            buf_put_str(out, human_duration_text(m->verdict.wait_ms).text);
+            buf_put_str(out, human_duration_text(m->leadership_decision.expires_in_ms).text);
         } else {
             buf_put_u8(out, (uint8_t)*c);
         }
@@ -88,11 +88,11 @@ bool verdict_put_reason(const struct report_members *all, const struct report_me
     return reason != NULL;
 }
 
-void tone_put_text(struct jw *j, const struct report_members *all, const struct report_member *m)
+void verdict_put_json(struct jw *j, const struct report_members *all, const struct report_member *m)
 {
     struct buf reason = BUF_INIT;
 
-    if (m->verdict.verdict) {
+    if (m->leadership_decision.verdict) {
         (void)verdict_put_reason(all, m, &reason);
     }
     VERDICT_FIELDS;

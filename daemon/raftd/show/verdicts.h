@@ -11,6 +11,7 @@
 bool verdict_put_reason(const struct report_members *all, const struct report_member *m,
                         struct buf *out);
 /* Writes the member's JSON field `verdict`, which is null if there is no verdict. */
-void tone_put_text(struct jw *j, const struct report_members *all, const struct report_member *m);
+void verdict_put_json(struct jw *j, const struct report_members *all,
+                      const struct report_member *m);
 
 #endif

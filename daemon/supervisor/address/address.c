@@ -25,14 +25,15 @@ enum {
 
 /* Refreshes the state of the address's interface, and returns why it does not work, or NULL if it
  * does. Until the address is added, the interface may be replaced by one of the same name. */
-static const char *why_down(struct address *a)
+static const char *check_link_state(struct address *a)
 {
     struct net_interface link = {0};
-    int code = netlink_get_link(*a->added_on_index, a->link.name, &link);
+    int code = netlink_get_link(*a->added_interface_index, a->link.name, &link);
     const char *state = link.is_up ? "has no carrier" : "is down";
 
-    a->is_moved |= code == 0 && (memcmp(link.mac, a->link.mac, sizeof link.mac) != 0 ||
-                                 link.carrier_changes != a->link.carrier_changes);
+    a->needs_new_announcement |=
+        code == 0 && (memcmp(link.mac, a->link.mac, sizeof link.mac) != 0 ||
+                      link.carrier_changes != a->link.carrier_changes);
     a->link = code ? a->link : link;
     if (link.has_carrier) {
         return NULL;
@@ -60,51 +61,54 @@ static int find_interface(struct address *a, struct ctl_error *e)
 
 /* Returns true if the address has a packet filter whose attachment points need a check of their
  * own. They need none if the previous address has the same interface and subnet. */
-static bool has_own_places(const struct address *a)
+static bool needs_own_filter_check(const struct address *a)
 {
-    const struct address *p = a->previous;
+    const struct address *p = a->previous_in_lock;
 
-    return a->filter.handle &&
+    return a->filter.tc_handle &&
            (!p || p->link.index != a->link.index || !cidr_contains(&p->cidr, &a->cidr));
 }
 
-static struct fitness evaluate_fitness(struct resource *r, struct resource_context *c)
+static struct host_fitness evaluate_fitness(struct resource *r, struct resource_context *c)
 {
     struct address *a = r->self;
     const bool fails = find_interface(a, &r->error) ||
-                       (has_own_places(a) && filter_check(&a->filter, a->link.index, &r->error));
-    const char *why = fails ? r->error.message : why_down(a);
+                       (needs_own_filter_check(a) &&
+                        filter_check_attachable(&a->filter, a->link.index, &r->error));
+    const char *why = fails ? r->error.message : check_link_state(a);
 
     (void)c;
-    return (struct fitness){.status = why ? FITNESS_UNFIT : FITNESS_FIT, .why = why};
+    return (struct host_fitness){.status = why ? FITNESS_UNFIT : FITNESS_FIT, .why = why};
 }
 
 /* ---- Putting and removing ---- */
 
 static int remove_address(struct address *a)
 {
-    int code = *a->added_on_index ? netlink_remove(&a->cidr, *a->added_on_index) : 0;
+    int code =
+        *a->added_interface_index ? netlink_remove_address(&a->cidr, *a->added_interface_index) : 0;
 
-    if (*a->added_on_index && a->cidr.family == AF_INET) { /* it may have the host's own source */
-        netlink_remove_route(&a->cidr, *a->added_on_index);
+    if (*a->added_interface_index &&
+        a->cidr.family == AF_INET) { /* it may have the host's own source */
+        netlink_remove_route(&a->cidr, *a->added_interface_index);
     }
-    if (code == 0 && *a->added_on_index && a->filter.handle) {
-        filter_remove(&a->filter, *a->added_on_index);
+    if (code == 0 && *a->added_interface_index && a->filter.tc_handle) {
+        filter_remove(&a->filter, *a->added_interface_index);
     }
-    a->lifetime.put_at = 0;
-    *a->added_on_index = code ? *a->added_on_index : 0;
+    a->lifetime.last_refresh_at = 0;
+    *a->added_interface_index = code ? *a->added_interface_index : 0;
     return code;
 }
 
 static void announce_address(struct address *a, uint64_t by)
 {
-    bool is_router = a->cidr.family == AF_INET6 && host_ipv6_has(&a->link, "forwarding");
-    int code = announce(a->announcer, &a->cidr, &a->link, is_router, by);
+    bool is_router = a->cidr.family == AF_INET6 && host_ipv6_setting_is_on(&a->link, "forwarding");
+    int code = announce(a->announce_fd, &a->cidr, &a->link, is_router, by);
 
-    if (code && code != -ETIME && !a->has_warned_of_announcement) {
+    if (code && code != -ETIME && !a->has_warned_announce_failed) {
         ctl_warn("lock", "cannot announce %s on %s: %s. Clients may find it late",
                  cidr_text(&a->cidr).text, a->link.name, err_text(code));
-        a->has_warned_of_announcement = true;
+        a->has_warned_announce_failed = true;
     }
 }
 
@@ -116,23 +120,23 @@ static int prepare_interface(struct address *a)
     struct address_scan s = {0};
     bool has_own_address = netlink_scan_addresses(&a->cidr, a->link.index, &s) == 0 &&
                            s.subnet_prefix == a->cidr.prefix;
-    bool is_first = !has_own_address && !cidr_is_single(&a->source.form);
+    bool is_first = !has_own_address && !cidr_has_full_prefix(&a->source.vip_with_chosen_prefix);
 
     a->needs_route = is_first && a->cidr.family == AF_INET6;
     return is_first && a->cidr.family == AF_INET
                ? netlink_keep_secondaries(a->link.index)
-               : source_remove_other_form(&a->source, &a->cidr, a->link.index);
+               : source_remove_other_prefix(&a->source, &a->cidr, a->link.index);
 }
 
 /* Adds the address or restarts its lifetime, and announces it if that is due. Returns 0, or -errno.
  * The first request fails if the address is already there, which shows whether it is new. */
-static int put_address(struct address *a, uint64_t ends_at)
+static int add_or_refresh_address(struct address *a, uint64_t ends_at)
 {
-    const struct cidr *c = source_choose(&a->source, &a->cidr, a->link.index);
-    uint64_t now = mono_now_ms(), by = lifetime_put_by(&a->lifetime, ends_at);
-    uint32_t index = a->link.index, seconds = a->lifetime.seconds;
+    const struct cidr *c = source_choose_vip_prefix(&a->source, &a->cidr, a->link.index);
+    uint64_t now = mono_now_ms(), by = lifetime_refresh_deadline(&a->lifetime, ends_at);
+    uint32_t index = a->link.index, seconds = a->lifetime.kernel_lifetime_s;
 
-    *a->added_on_index = index;
+    *a->added_interface_index = index;
     int code = netlink_put_address(c, a->label, index, seconds, false, by);
     bool is_new = code == 0;
     if (code == -EEXIST) {
@@ -143,17 +147,18 @@ static int put_address(struct address *a, uint64_t ends_at)
         return -ETIME;
     }
     if (code == 0 && is_new) {
-        a->is_repaired |= a->was_put && a->source.is_missing;
-        a->was_put = true;
+        a->was_readded |= a->was_added && a->source.is_vip_missing;
+        a->was_added = true;
         code = prepare_interface(a);
     }
     if (code == 0) {
         code = a->needs_route ? netlink_put_route(c, c, index, seconds)
-                              : source_route(&a->source, &a->cidr, index);
+                              : source_update_route(&a->source, &a->cidr, index);
     }
     if (code == 0 &&
-        lifetime_record_put(&a->lifetime, is_new || a->down_since || a->is_moved, now)) {
-        a->is_moved = false;
+        lifetime_record_refresh(&a->lifetime,
+                                is_new || a->link_down_since || a->needs_new_announcement, now)) {
+        a->needs_new_announcement = false;
         announce_address(a, by);
     }
     return code;
@@ -162,13 +167,14 @@ static int put_address(struct address *a, uint64_t ends_at)
 /* Attaches the packet filter if there is one, and then adds or refreshes the address. Returns 0, or
  * an error. The filter is attached each time, because an interface may be new, or another program
  * may have removed the filter. */
-static int put_filtered(struct address *a, uint64_t ends_at, struct ctl_error *e)
+static int attach_filter_and_refresh(struct address *a, uint64_t ends_at, struct ctl_error *e)
 {
-    *a->added_on_index = a->link.index;
-    if (a->filter.times && filter_attach(&a->filter, a->link.index, !a->lifetime.put_at, e)) {
+    *a->added_interface_index = a->link.index;
+    if (a->filter.drop_period &&
+        filter_attach(&a->filter, a->link.index, !a->lifetime.last_refresh_at, e)) {
         return e->code;
     }
-    const int code = put_address(a, ends_at);
+    const int code = add_or_refresh_address(a, ends_at);
     if (code) {
         (void)ctl_fail(e, -RD_EINVALID, "cannot add %s to %s: %s", cidr_text(&a->cidr).text,
                        a->link.name, code == -ETIME ? "the lease ends too soon" : err_text(code));
@@ -178,23 +184,23 @@ static int put_filtered(struct address *a, uint64_t ends_at, struct ctl_error *e
 
 /* ---- The address ---- */
 
-static void renew(struct resource *r, struct resource_context *c)
+static void renew_filter_deadline(struct resource *r, struct resource_context *c)
 {
     const struct deadline *d = &c->supervisor->tenure.deadline;
     struct address *a = r->self;
 
-    if (a->filter.times) {
-        a->lifetime.margin_ms = deadline_margin_ms(d);
-        filter_set_period(&a->filter, deadline_kill_at(d),
-                          lifetime_gone_by(&a->lifetime, d->ends_at));
+    if (a->filter.drop_period) {
+        a->lifetime.filter_margin_ms = deadline_margin_ms(d);
+        filter_set_drop_period(&a->filter, deadline_kill_at(d),
+                               lifetime_gone_by(&a->lifetime, d->ends_at));
     }
 }
 
-static int put_first(struct address *a, uint64_t ends_at, struct ctl_error *e)
+static int add_address_first_time(struct address *a, uint64_t ends_at, struct ctl_error *e)
 {
     struct address_scan s = {0};
 
-    if (why_down(a)) {
+    if (check_link_state(a)) {
         return ctl_fail(e, -RD_EINVALID, "the lock is given up: %s", a->why_down);
     }
     const int code = netlink_scan_addresses(&a->cidr, a->link.index, &s);
@@ -202,14 +208,14 @@ static int put_first(struct address *a, uint64_t ends_at, struct ctl_error *e)
         return ctl_fail(e, -RD_EINVALID, "cannot list the addresses of this host: %s",
                         err_text(code));
     }
-    if (s.found_on) {
+    if (s.found_on_interface) {
         (void)ctl_fail(e, -RD_EINVALID,
                        "the lock is given up: this host has %s already. Use one lock for each "
                        "address, and do not configure it in another way",
                        cidr_text(&a->cidr).text);
         return -EEXIST;
     }
-    return put_filtered(a, ends_at, e);
+    return attach_filter_and_refresh(a, ends_at, e);
 }
 
 /* Tries to add the address for the first time, and reports the result. A failure gets the status
@@ -217,22 +223,22 @@ static int put_first(struct address *a, uint64_t ends_at, struct ctl_error *e)
 static void try_to_start(struct address *a, const struct resource_context *c)
 {
     struct resource *r = &a->resource;
-    const int code = put_first(a, c->supervisor->tenure.deadline.ends_at, &r->error);
+    const int code = add_address_first_time(a, c->supervisor->tenure.deadline.ends_at, &r->error);
 
-    if (code == -EEXIST && mono_now_ms() < a->waits_until) {
-        r->due = ctl_deadline(LEFT_MS);
+    if (code == -EEXIST && mono_now_ms() < a->old_address_wait_until) {
+        r->next_poll_at = ctl_deadline_in(LEFT_MS);
         return;
     }
-    a->waits_until = 0;
+    a->old_address_wait_until = 0;
     if (code) {
-        resource_report_error(r, EVENT_FAILED)->status = SUPERVISOR_LOST;
-        r->report.trouble.ending = ENDING_DIED;
+        resource_report_error(r, EVENT_FAILED)->exit_status = SUPERVISOR_LOST;
+        r->pending_event.error.release_cause = ENDING_DIED;
         return;
     }
-    if (!c->inv->rest[0]) {
+    if (!c->invocation->program_argv[0]) {
         ctl_note(c->ctl, "raftctl: lock: holding %s/%u on %s%s", cidr_text(&a->cidr).text,
                  a->cidr.prefix, a->link.name,
-                 a->source.form.prefix == a->cidr.prefix
+                 a->source.vip_with_chosen_prefix.prefix == a->cidr.prefix
                      ? ""
                      : ", as /32, so that it is not the source of this host's connections");
     }
@@ -241,29 +247,31 @@ static void try_to_start(struct address *a, const struct resource_context *c)
 
 /* Starts the address resource. With a packet filter, an address of the previous holder on this host
  * may have survived its lease, so the start may wait for it to expire. */
-static void start(struct resource *r, struct resource_context *c)
+static void start_address_resource(struct resource *r, struct resource_context *c)
 {
     struct address *a = r->self;
 
-    a->gone_at = a->down_since = a->retry_at = 0;
-    a->was_put = a->is_repaired = false;
-    a->waits_until = a->filter.times ? ctl_deadline(lifetime_linger_ms(&a->lifetime)) : 0;
-    renew(r, c);
+    a->kernel_expiry_at = a->link_down_since = a->retry_at = 0;
+    a->was_added = a->was_readded = false;
+    a->old_address_wait_until =
+        a->filter.drop_period ? ctl_deadline_in(lifetime_linger_ms(&a->lifetime)) : 0;
+    renew_filter_deadline(r, c);
     try_to_start(a, c);
 }
 
-static int refresh(struct address *a, uint64_t ends_at, uint64_t now, struct ctl_error *e)
+static int refresh_address(struct address *a, uint64_t ends_at, uint64_t now, struct ctl_error *e)
 {
-    const char *why = why_down(a);
-    const int code = why ? ctl_fail(e, -RD_EINVALID, "%s", why) : put_filtered(a, ends_at, e);
+    const char *why = check_link_state(a);
+    const int code =
+        why ? ctl_fail(e, -RD_EINVALID, "%s", why) : attach_filter_and_refresh(a, ends_at, e);
 
     if (code == 0 || code == -ETIME) {
-        a->down_since = code ? a->down_since : 0;
+        a->link_down_since = code ? a->link_down_since : 0;
         return 0;
     }
-    a->down_since = a->down_since ? a->down_since : now;
+    a->link_down_since = a->link_down_since ? a->link_down_since : now;
     a->retry_at = now + POLL_MS;
-    return now < a->down_since + NO_LINK_MS ? 0 : code;
+    return now < a->link_down_since + NO_LINK_MS ? 0 : code;
 }
 
 /* Refreshes or removes a holder's address, as its lifetime and the lease require. The address stays
@@ -272,15 +280,17 @@ static void maintain_address(struct address *a, const struct tenure *t, uint64_t
 {
     struct resource *r = &a->resource;
     uint64_t ends_at = t->is_replaced ? 0 : t->deadline.ends_at;
-    enum lifetime_step step = lifetime_step(&a->lifetime, ends_at, now);
+    enum lifetime_action step = lifetime_next_action(&a->lifetime, ends_at, now);
 
     if (step == LIFETIME_REMOVE || t->is_replaced) {
         (void)remove_address(a);
-    } else if (step == LIFETIME_PUT && now >= a->retry_at && refresh(a, ends_at, now, &r->error)) {
+    } else if (step == LIFETIME_PUT && now >= a->retry_at &&
+               refresh_address(a, ends_at, now, &r->error)) {
         (void)resource_report_error(r, EVENT_FAILED);
     }
-    r->due = mono_earlier(mono_later(lifetime_due(&a->lifetime, ends_at, now), a->retry_at),
-                          a->filter.times ? lifetime_remove_at(&a->lifetime, ends_at) : UINT64_MAX);
+    r->next_poll_at = mono_earlier(
+        mono_later(lifetime_next_action_at(&a->lifetime, ends_at, now), a->retry_at),
+        a->filter.drop_period ? lifetime_remove_at(&a->lifetime, ends_at) : UINT64_MAX);
 }
 
 /* Removes the address, and reports when it is gone. If the removal fails, it is repeated until the
@@ -290,11 +300,11 @@ static void make_sure_it_is_gone(struct address *a, uint64_t now)
     const int code = remove_address(a);
 
     a->remove_error = a->remove_error ? a->remove_error : code;
-    a->resource.due = now + POLL_MS;
-    if (code && now < a->gone_at) {
+    a->resource.next_poll_at = now + POLL_MS;
+    if (code && now < a->kernel_expiry_at) {
         return;
     }
-    *a->added_on_index = 0;
+    *a->added_interface_index = 0;
     if (a->remove_error) {
         ctl_warn("lock", "could not remove %s from %s at once, so the release has waited: %s",
                  cidr_text(&a->cidr).text, a->link.name, err_text(a->remove_error));
@@ -304,45 +314,45 @@ static void make_sure_it_is_gone(struct address *a, uint64_t now)
 
 /* Warns that the address had vanished and was added again, and schedules --notify. Other addresses
  * may be missing, too, so --notify waits until each has been refreshed. */
-static void report_repair(struct address *a, struct resource_context *c)
+static void report_address_readded(struct address *a, struct resource_context *c)
 {
     ctl_warn("lock",
              "%s was gone from %s, and is added again. Routes that depended on it are lost%s",
              cidr_text(&a->cidr).text, a->link.name,
-             c->inv->set[OPT_NOTIFY] ? ", so --notify runs again" : "");
-    a->is_repaired = false;
-    c->renotify_at = ctl_deadline(c->inv->addresses.count > 1 ? ALL_PUT_MS : 0);
+             c->invocation->given[OPT_NOTIFY] ? ", so --notify runs again" : "");
+    a->was_readded = false;
+    c->renotify_at = ctl_deadline_in(c->invocation->addresses.count > 1 ? ALL_PUT_MS : 0);
 }
 
-static void turn(struct resource *r, struct resource_context *c)
+static void poll_address_resource(struct resource *r, struct resource_context *c)
 {
     struct address *a = r->self;
 
-    if (a->gone_at) {
+    if (a->kernel_expiry_at) {
         make_sure_it_is_gone(a, mono_now_ms());
-    } else if (a->waits_until) {
+    } else if (a->old_address_wait_until) {
         try_to_start(a, c);
     } else {
         maintain_address(a, &c->supervisor->tenure, mono_now_ms());
     }
-    if (a->is_repaired) {
-        report_repair(a, c);
+    if (a->was_readded) {
+        report_address_readded(a, c);
     }
 }
 
-static void stop(struct resource *r, struct resource_context *c)
+static void stop_address_resource(struct resource *r, struct resource_context *c)
 {
     struct address *a = r->self;
 
     (void)c;
     a->remove_error = 0;
-    a->gone_at = mono_after(mono_now_ms(), lifetime_linger_ms(&a->lifetime));
+    a->kernel_expiry_at = mono_deadline_after(mono_now_ms(), lifetime_linger_ms(&a->lifetime));
     make_sure_it_is_gone(a, mono_now_ms());
 }
 
 /* ---- The options ---- */
 
-static int parse(struct address *a, const char *text, struct ctl_error *e)
+static int parse_address_option(struct address *a, const char *text, struct ctl_error *e)
 {
     struct address_option s;
 
@@ -358,7 +368,7 @@ static int parse(struct address *a, const char *text, struct ctl_error *e)
     return 0;
 }
 
-static bool is_twice(const struct address *a, const struct address *b)
+static bool is_duplicate_address(const struct address *a, const struct address *b)
 {
     return cidr_is_same(&a->cidr, &b->cidr) &&
            !(cidr_is_link_local(&a->cidr) && a->interface && b->interface &&
@@ -367,15 +377,16 @@ static bool is_twice(const struct address *a, const struct address *b)
 
 static int open_sockets(struct addresses *all, struct address *a, struct ctl_error *e)
 {
-    int *shared = &all->announcers[a->cidr.family == AF_INET6];
+    int *shared = &all->announce_fds[a->cidr.family == AF_INET6];
 
-    a->announcer = *shared =
-        *shared < 0 ? host_open_announcer(&a->cidr, a->filter.handle, e) : *shared;
-    if (a->announcer < 0) {
-        return a->announcer;
+    a->announce_fd = *shared =
+        *shared < 0 ? host_open_announcer(&a->cidr, a->filter.tc_handle, e) : *shared;
+    if (a->announce_fd < 0) {
+        return a->announce_fd;
     }
-    const int code = a->filter.handle ? filter_load(&a->filter, e) : 0;
-    return code || !has_own_places(a) ? code : filter_try(&a->filter, a->link.index, e);
+    const int code = a->filter.tc_handle ? filter_load(&a->filter, e) : 0;
+    return code || !needs_own_filter_check(a) ? code
+                                              : filter_trial_attach(&a->filter, a->link.index, e);
 }
 
 /* Checks for --dry-run that the packet filter can be loaded and attached. Returns 0, or an error. A
@@ -383,45 +394,45 @@ static int open_sockets(struct addresses *all, struct address *a, struct ctl_err
  * lacks. */
 static int check_filter(struct address *a, struct ctl_error *e)
 {
-    const int code = a->previous ? 0 : filter_load(&a->filter, e);
+    const int code = a->previous_in_lock ? 0 : filter_load(&a->filter, e);
 
     if (code == -RD_EPERMISSION) {
         ctl_warn("lock", "%s", e->message);
     } else if (code) {
         return code;
     }
-    return filter_check(&a->filter, a->link.index, e);
+    return filter_check_attachable(&a->filter, a->link.index, e);
 }
 
 /* Parses one --address, finds its interface, and opens its sockets. Returns 0, or an error. A
  * network problem may be transient, so only --dry-run fails for it. */
-static int open_one(struct addresses *all, struct address *a, const struct invocation *inv,
-                    bool is_short, struct ctl_error *e)
+static int open_one_address(struct addresses *all, struct address *a, const struct invocation *inv,
+                            bool is_short, struct ctl_error *e)
 {
-    int code = parse(a, inv->addresses.text[a - all->items], e);
+    int code = parse_address_option(a, inv->addresses.text[a - all->items], e);
 
     for (const struct address *other = all->items; code == 0 && other < a; other++) {
-        if (is_twice(a, other)) {
+        if (is_duplicate_address(a, other)) {
             return ctl_fail(e, -RD_EINVALID, "--address: %s is given twice",
                             cidr_text(&a->cidr).text);
         }
     }
     code = code ? code : find_interface(a, e);
     /* the clean-up record has the TTL as raftd has raised it */
-    if (is_short || inv->set[OPT_CLEAN_UP]) {
+    if (is_short || inv->given[OPT_CLEAN_UP]) {
         filter_init(&a->filter, &a->cidr);
     }
-    if (inv->set[OPT_CLEAN_UP]) {
-        *a->added_on_index = code ? 0 : a->link.index;
+    if (inv->given[OPT_CLEAN_UP]) {
+        *a->added_interface_index = code ? 0 : a->link.index;
         return 0;
     }
-    a->is_from_keepalived = inv->set[OPT_DRY_RUN] && code == -RD_ENOT_READY &&
+    a->is_from_keepalived = inv->given[OPT_DRY_RUN] && code == -RD_ENOT_READY &&
                             host_has_keepalived_address(a->interface, &a->cidr, &a->link);
     code = a->is_from_keepalived ? 0 : code;
-    if (inv->set[OPT_DRY_RUN] && is_short && code == 0) {
+    if (inv->given[OPT_DRY_RUN] && is_short && code == 0) {
         return check_filter(a, e);
     }
-    if (inv->set[OPT_DRY_RUN] || (code && code != -RD_ENOT_READY)) {
+    if (inv->given[OPT_DRY_RUN] || (code && code != -RD_ENOT_READY)) {
         return code;
     }
     return open_sockets(all, a, e);
@@ -429,26 +440,26 @@ static int open_one(struct addresses *all, struct address *a, const struct invoc
 
 bool addresses_are_probed(const struct invocation *inv)
 {
-    return !inv->set[OPT_FORCE] && !inv->set[OPT_ATTACH]; /* A8 */
+    return !inv->given[OPT_FORCE] && !inv->given[OPT_ATTACH]; /* A8 */
 }
 
 int addresses_open(struct addresses *all, const struct invocation *inv, uint64_t ttl_ms,
                    struct ctl_error *e)
 {
     static const struct resource_kind kind = {.evaluate_fitness = evaluate_fitness,
-                                              .start = start,
-                                              .turn = turn,
-                                              .renew = renew,
-                                              .stop = stop};
+                                              .start = start_address_resource,
+                                              .poll = poll_address_resource,
+                                              .renew_deadline = renew_filter_deadline,
+                                              .stop = stop_address_resource};
 
     if (!inv->addresses.count) {
         return 0;
     }
-    if (ttl_is_short(ttl_ms) && inv->set[OPT_FORCE]) {
+    if (ttl_is_short(ttl_ms) && inv->given[OPT_FORCE]) {
         (void)ctl_fail(e, -RD_EINVALID,
                        "--force does not work with a TTL below 3s, because a new holder then has "
                        "to look for the previous one. Leave it out, or use --ttl 3s or more");
-        return lock_file_locate_error(inv, inv->line[OPT_FORCE], e);
+        return lock_file_add_error_location(inv, inv->file_line[OPT_FORCE], e);
     }
     uint32_t *shared = mmap(NULL, OPTION_VALUES_MAX * sizeof *shared, PROT_READ | PROT_WRITE,
                             MAP_SHARED | MAP_ANONYMOUS, -1, 0);
@@ -457,22 +468,23 @@ int addresses_open(struct addresses *all, const struct invocation *inv, uint64_t
         return host_set_exit_status(-ENOMEM, e);
     }
     all->probe = (struct resource){.kind = &others_probe, .self = all};
-    all->announcers[0] = all->announcers[1] = -1;
+    all->announce_fds[0] = all->announce_fds[1] = -1;
     for (all->count = 0; all->count < inv->addresses.count; all->count++) {
         struct address *a = &all->items[all->count];
 
         *a = (struct address){.resource = {.kind = &kind, .self = a},
-                              .lifetime = lifetime_of(ttl_ms),
+                              .lifetime = lifetime_for_ttl(ttl_ms),
                               .interface = inv->text[OPT_INTERFACE],
-                              .previous = all->count ? a - 1 : NULL,
-                              .added_on_index = &shared[all->count]};
+                              .previous_in_lock = all->count ? a - 1 : NULL,
+                              .added_interface_index = &shared[all->count]};
         a->resource.traits.linger_ms = lifetime_linger_ms(&a->lifetime);
-        if (open_one(all, a, inv, ttl_is_short(ttl_ms), e)) {
-            return lock_file_locate_error(inv, inv->addresses.line[all->count], e);
+        if (open_one_address(all, a, inv, ttl_is_short(ttl_ms), e)) {
+            return lock_file_add_error_location(inv, inv->addresses.file_line[all->count], e);
         }
     }
     const bool probes =
-        addresses_are_probed(inv) && !inv->set[OPT_DRY_RUN] && !inv->set[OPT_CLEAN_UP];
-    return probes && others_open(all, e) ? lock_file_locate_error(inv, inv->addresses.line[0], e)
-                                         : 0;
+        addresses_are_probed(inv) && !inv->given[OPT_DRY_RUN] && !inv->given[OPT_CLEAN_UP];
+    return probes && others_open_probe_socket(all, e)
+               ? lock_file_add_error_location(inv, inv->addresses.file_line[0], e)
+               : 0;
 }

@@ -20,23 +20,25 @@ struct address {
     struct net_interface link;
     const char *interface; /* the interface's name; NULL if it is found by the subnet */
     struct address_lifetime lifetime;
-    struct filter filter;           /* only with a short TTL; otherwise its handle is 0 */
-    const struct address *previous; /* the lock's previous address; NULL for the first */
-    int announcer;
+    struct filter filter;                   /* only with a short TTL; otherwise its handle is 0 */
+    const struct address *previous_in_lock; /* the lock's previous address; NULL for the first */
+    int announce_fd;
     struct probe_round probe_round;
     /* The index of the interface that may have the address, or 0. The guardians share this
      * memory. */
-    volatile uint32_t *added_on_index;
+    volatile uint32_t *added_interface_index;
     bool needs_route;
-    bool was_put;     /* the address was put under this claim */
-    bool is_repaired; /* the address was added again, which is not reported yet */
-    bool is_moved; /* the interface's MAC or switch port may be new since the last announcement */
-    bool has_warned_of_announcement;
-    uint64_t down_since; /* 0 while the link works */
+    bool was_added;   /* the address was put under this claim */
+    bool was_readded; /* the address was added again, which is not reported yet */
+    bool
+        needs_new_announcement; /* the interface's MAC or switch port may be new since the last announcement */
+    bool has_warned_announce_failed;
+    uint64_t link_down_since; /* 0 while the link works */
     uint64_t retry_at;
-    uint64_t waits_until; /* until when to wait for a killed holder's address to expire; or 0 */
-    uint64_t gone_at;     /* the kernel has removed the address by then; 0 unless stopping */
-    int remove_error;     /* the error of the first removal */
+    uint64_t
+        old_address_wait_until; /* until when to wait for a killed holder's address to expire; or 0 */
+    uint64_t kernel_expiry_at; /* the kernel has removed the address by then; 0 unless stopping */
+    int remove_error;          /* the error of the first removal */
     char why_down[128];
 };
 
@@ -45,10 +47,12 @@ struct addresses {
     uint32_t count;
     struct resource probe;
     struct vacancy vacancy;
-    int announcers[2]; /* sockets for IPv4 and IPv6; -1 if not open */
-    int prober;
-    uint64_t probe_at;          /* the end of a round of probes, during a back-off or on a holder */
-    uint64_t watch_at, warn_at; /* when a holder may probe and warn next */
+    int announce_fds[2]; /* sockets for IPv4 and IPv6; -1 if not open */
+    int probe_fd;
+    uint64_t
+        probe_round_ends_at; /* the end of a round of probes, during a back-off or on a holder */
+    uint64_t next_holder_probe_at,
+        next_conflict_warning_at; /* when a holder may probe and warn next */
     bool has_printed_other_host;
 };
 

@@ -26,8 +26,8 @@ static bool read_address(const char *word, struct address_option *out)
            (!*percent || copy_name(out->interface, percent + 1, (size_t)(rest - percent - 1)));
 }
 
-static int read_names(const char *text, char **rest, struct address_option *out,
-                      struct ctl_error *e)
+static int read_dev_and_label(const char *text, char **rest, struct address_option *out,
+                              struct ctl_error *e)
 {
     for (const char *key; (key = strtok_r(NULL, BLANKS, rest));) {
         const char *name = strtok_r(NULL, BLANKS, rest);
@@ -62,7 +62,7 @@ int address_option_parse(const char *text, struct address_option *out, struct ct
                         "or 10.0.0.100/24%%eth0",
                         text);
     }
-    if (read_names(text, &rest, out, e)) {
+    if (read_dev_and_label(text, &rest, out, e)) {
         return e->code;
     }
     char *colon = strchr(out->interface, ':');

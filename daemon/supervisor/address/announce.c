@@ -31,7 +31,7 @@ int announce_open(const struct cidr *c)
  * table does not forward a request. Returns 0, or -errno. */
 static int send_arp(int fd, const struct cidr *c, const struct net_interface *link, uint64_t by)
 {
-    struct ether_arp arp = probe_arp(c, link);
+    struct ether_arp arp = probe_build_arp(c, link);
     struct sockaddr_ll all = {.sll_family = AF_PACKET,
                               .sll_protocol = htons(ETH_P_ARP),
                               .sll_ifindex = (int)link->index,

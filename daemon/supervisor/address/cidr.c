@@ -5,7 +5,7 @@
 
 #include "base/units.h"
 
-uint8_t cidr_size(const struct cidr *c)
+uint8_t cidr_address_bytes(const struct cidr *c)
 {
     return c->family == AF_INET ? 4 : 16;
 }
@@ -26,7 +26,7 @@ bool cidr_parse(const char *text, struct cidr *out)
     }
     memcpy(host, text, size);
     *out = (struct cidr){.family = strchr(host, ':') ? AF_INET6 : AF_INET};
-    if (slash[0] && units_parse_number(slash + 1, 1, 8ULL * cidr_size(out), &prefix)) {
+    if (slash[0] && units_parse_number(slash + 1, 1, 8ULL * cidr_address_bytes(out), &prefix)) {
         return false;
     }
     out->prefix = (uint8_t)prefix;
@@ -45,13 +45,13 @@ struct cidr cidr_with_full_prefix(const struct cidr *c)
 {
     struct cidr alone = *c;
 
-    alone.prefix = (uint8_t)(8 * cidr_size(c));
+    alone.prefix = (uint8_t)(8 * cidr_address_bytes(c));
     return alone;
 }
 
-bool cidr_is_single(const struct cidr *c)
+bool cidr_has_full_prefix(const struct cidr *c)
 {
-    return c->prefix == 8 * cidr_size(c);
+    return c->prefix == 8 * cidr_address_bytes(c);
 }
 
 static unsigned bit(const struct cidr *c, unsigned at)
@@ -61,7 +61,7 @@ static unsigned bit(const struct cidr *c, unsigned at)
 
 bool cidr_is_same(const struct cidr *a, const struct cidr *b)
 {
-    return a->family == b->family && memcmp(a->bytes, b->bytes, cidr_size(a)) == 0;
+    return a->family == b->family && memcmp(a->bytes, b->bytes, cidr_address_bytes(a)) == 0;
 }
 
 bool cidr_is_link_local(const struct cidr *c)
@@ -81,7 +81,7 @@ bool cidr_contains(const struct cidr *subnet, const struct cidr *c)
 
 /* Returns true for the network or broadcast address of an IPv4 subnet. A subnet of two addresses
  * has neither (RFC 3021). */
-static bool is_edge_of_subnet(const struct cidr *c)
+static bool is_network_or_broadcast(const struct cidr *c)
 {
     unsigned at = c->prefix;
 
@@ -91,10 +91,10 @@ static bool is_edge_of_subnet(const struct cidr *c)
     return c->prefix < 31 && at == 32;
 }
 
-bool cidr_is_for_host(const struct cidr *c)
+bool cidr_is_usable_host_address(const struct cidr *c)
 {
     if (c->family == AF_INET) {
-        return c->bytes[0] != 0 && c->bytes[0] < 224 && !is_edge_of_subnet(c);
+        return c->bytes[0] != 0 && c->bytes[0] < 224 && !is_network_or_broadcast(c);
     }
     return c->bytes[0] != 0 && c->bytes[0] != 0xff;
 }

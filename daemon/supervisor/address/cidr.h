@@ -20,14 +20,14 @@ struct cidr_text {
 bool cidr_parse(const char *text, struct cidr *out);
 struct cidr_text cidr_text(const struct cidr *c); /* without the prefix */
 
-uint8_t cidr_size(const struct cidr *c);                       /* of the address, in bytes */
+uint8_t cidr_address_bytes(const struct cidr *c);              /* of the address, in bytes */
 struct cidr cidr_with_full_prefix(const struct cidr *c);       /* with the longest prefix */
-bool cidr_is_single(const struct cidr *c);                     /* its subnet has no other address */
+bool cidr_has_full_prefix(const struct cidr *c);               /* its subnet has no other address */
 bool cidr_is_same(const struct cidr *a, const struct cidr *b); /* whatever their prefixes are */
 bool cidr_is_link_local(const struct cidr *c); /* IPv6 only; such an address is per interface */
 bool cidr_contains(const struct cidr *subnet, const struct cidr *c);
 /* Returns true if a host can have this address, and false for a multicast or broadcast address, the
  * subnet's own address, and the like. */
-bool cidr_is_for_host(const struct cidr *c);
+bool cidr_is_usable_host_address(const struct cidr *c);
 
 #endif

@@ -56,7 +56,7 @@ static int load_program(const struct cidr *c, enum direction d, int map)
     int32_t words[4] = {0};
     union bpf_attr attr;
 
-    memcpy(words, c->bytes, cidr_size(c));
+    memcpy(words, c->bytes, cidr_address_bytes(c));
     /* clang-format off */
     struct bpf_insn code[] = {
         COPY(6, 1),
@@ -73,7 +73,7 @@ static int load_program(const struct cidr *c, enum direction d, int map)
 
         {BPF_ST | BPF_MEM | BPF_DW, 10, 0, -16, 0}, {BPF_ST | BPF_MEM | BPF_DW, 10, 0, -8, 0},
         COPY(1, 6), COPY(3, 10), {BPF_ALU64, 3, 0, 0, -16}, /* BPF_ADD is 0 */
-        SET(4, cidr_size(c)), SET(5, BPF_HDR_START_NET),
+        SET(4, cidr_address_bytes(c)), SET(5, BPF_HDR_START_NET),
         CALL(skb_load_bytes_relative), /* after an error, the bytes are zeros */
         LOAD(BPF_W, 0, 10, -16), JUMP_IF(0, BPF_JNE, words[0], PASS),
         LOAD(BPF_W, 0, 10, -12), JUMP_IF(0, BPF_JNE, words[1], PASS),
@@ -96,14 +96,14 @@ static int load_program(const struct cidr *c, enum direction d, int map)
     return bpf(BPF_PROG_LOAD, &attr);
 }
 
-static int load(struct filter *f, const struct cidr *c)
+static int create_map_and_programs(struct filter *f, const struct cidr *c)
 {
     union bpf_attr attr;
 
     memset(&attr, 0, sizeof attr);
     attr.map_type = BPF_MAP_TYPE_ARRAY;
     attr.key_size = sizeof(uint32_t);
-    attr.value_size = 2 * sizeof *f->times;
+    attr.value_size = 2 * sizeof *f->drop_period;
     attr.max_entries = 1;
     attr.map_flags = BPF_F_MMAPABLE;
     const int map = bpf(BPF_MAP_CREATE, &attr);
@@ -113,16 +113,16 @@ static int load(struct filter *f, const struct cidr *c)
     void *times = mmap(NULL, attr.value_size, PROT_READ | PROT_WRITE, MAP_SHARED, map, 0);
     int code = times == MAP_FAILED ? -errno : 0;
     for (enum direction d = EGRESS; code >= 0 && d <= INGRESS; d++) {
-        code = f->programs[d] = load_program(c, d, map);
+        code = f->bpf_program_fds[d] = load_program(c, d, map);
     }
-    f->times = code < 0 ? NULL : times;
+    f->drop_period = code < 0 ? NULL : times;
     (void)close(map);
     return code < 0 ? code : 0;
 }
 
 /* Tests the loaded program, and returns true if it drops a packet from the address. It does not in
  * a time namespace, where it has another clock than this process. */
-static bool drops_a_packet(const struct filter *f, const struct cidr *c)
+static bool self_test_drops_packet(const struct filter *f, const struct cidr *c)
 {
     const bool is_v4 = c->family == AF_INET;
     const uint16_t protocol = htons(is_v4 ? ETH_P_IP : ETH_P_IPV6);
@@ -132,29 +132,30 @@ static bool drops_a_packet(const struct filter *f, const struct cidr *c)
 
     memcpy(frame + offsetof(struct ethhdr, h_proto), &protocol, sizeof protocol);
     memcpy(frame + ETH_HLEN + (is_v4 ? offsets[EGRESS].ipv4 : offsets[EGRESS].ipv6), c->bytes,
-           cidr_size(c));
+           cidr_address_bytes(c));
     do {
         until = mono_now_ms() + TRIAL_MS;
-        filter_set_period(f, until - TRIAL_MS, until);
+        filter_set_drop_period(f, until - TRIAL_MS, until);
         memset(&attr, 0, sizeof attr);
-        attr.test.prog_fd = (uint32_t)f->programs[EGRESS];
+        attr.test.prog_fd = (uint32_t)f->bpf_program_fds[EGRESS];
         attr.test.data_in = (uintptr_t)frame;
         attr.test.data_size_in = sizeof frame;
         (void)bpf(BPF_PROG_TEST_RUN, &attr);
     } while (mono_now_ms() >= until);
-    filter_set_period(f, 0, 0);
+    filter_set_drop_period(f, 0, 0);
     return attr.test.retval == TC_ACT_SHOT;
 }
 
 void filter_init(struct filter *f, const struct cidr *c)
 {
     *f = (struct filter){.address = *c,
-                         .handle = (uint32_t)hash64(0, c->bytes, cidr_size(c)) | 1U << 31U};
+                         .tc_handle =
+                             (uint32_t)hash64(0, c->bytes, cidr_address_bytes(c)) | 1U << 31U};
 }
 
 int filter_load(struct filter *f, struct ctl_error *e)
 {
-    const int code = load(f, &f->address);
+    const int code = create_map_and_programs(f, &f->address);
 
     if (code == -EPERM) {
         return ctl_fail(e, -RD_EPERMISSION,
@@ -162,7 +163,7 @@ int filter_load(struct filter *f, struct ctl_error *e)
                         "that silences the address. Run raftctl as root outside a user namespace, "
                         "add CAP_BPF to the capabilities of its unit, or " LONGER);
     }
-    if (code || !drops_a_packet(f, &f->address)) {
+    if (code || !self_test_drops_packet(f, &f->address)) {
         return ctl_fail(e, -RD_EINVALID,
                         "a TTL below 3s with --address needs a BPF filter, which does not work "
                         "here: %s. Use Linux 5.8 or later without a time namespace, or " LONGER,
@@ -173,15 +174,15 @@ int filter_load(struct filter *f, struct ctl_error *e)
 
 /* Sets the period in which the filter drops packets. The end is written first, so that the silence
  * does not end early if the process is killed between the two writes. */
-void filter_set_period(const struct filter *f, uint64_t from, uint64_t until)
+void filter_set_drop_period(const struct filter *f, uint64_t from, uint64_t until)
 {
-    f->times[UNTIL] = until * 1000000;
-    f->times[FROM] = from * 1000000;
+    f->drop_period[UNTIL] = until * 1000000;
+    f->drop_period[FROM] = from * 1000000;
 }
 
 /* ---- The interfaces ---- */
 
-enum action { CHECK, ATTACH, REPLACE };
+enum filter_attach_mode { CHECK, ATTACH, REPLACE };
 
 /* Attaches the filter to one interface in one direction, or only checks that it could. Returns 0,
  * or -errno.
@@ -190,23 +191,24 @@ enum action { CHECK, ATTACH, REPLACE };
  * may have appeared since the interfaces were listed. An ingress filter is always replaced: it may
  * be needed only after the first put, so an existing one may be from an earlier process. */
 static int attach(const struct filter *f, const struct sending_interface *to, enum direction d,
-                  enum action how)
+                  enum filter_attach_mode how)
 {
-    const struct filter_place at = {to->index, d, f->handle};
+    const struct filter_place at = {to->index, d, f->tc_handle};
 
-    if (to->has_ingress && d == EGRESS) {
+    if (to->has_ingress_qdisc && d == EGRESS) {
         return -EINVAL;
     }
     if (how == CHECK) {
         return netlink_may_put_filter(at);
     }
-    const int first = netlink_put_filter(at, f->programs[d], how == REPLACE || d == INGRESS);
-    const int code = first == -EEXIST || to->has_ingress ? 0 : netlink_add_clsact(to->index);
+    const int first = netlink_put_filter(at, f->bpf_program_fds[d], how == REPLACE || d == INGRESS);
+    const int code = first == -EEXIST || to->has_ingress_qdisc ? 0 : netlink_add_clsact(to->index);
 
     if (code) {
         netlink_remove_filter(at);
     }
-    return code || !first || first == -EEXIST ? code : netlink_put_filter(at, f->programs[d], true);
+    return code || !first || first == -EEXIST ? code
+                                              : netlink_put_filter(at, f->bpf_program_fds[d], true);
 }
 
 /* Returns true if the interface must have the egress filter, because it has the address or is in
@@ -215,8 +217,8 @@ static bool needs_egress(const struct filter *f, const struct sending_interface 
 {
     struct address_scan s = {0};
 
-    return to->index == own ||
-           (to->is_up && (netlink_scan_addresses(&f->address, to->index, &s) || s.subnet_on));
+    return to->index == own || (to->is_up && (netlink_scan_addresses(&f->address, to->index, &s) ||
+                                              s.subnet_interface));
 }
 
 /* Returns true if the interface needs the filter. For a link-local address only its own interface
@@ -226,9 +228,10 @@ static bool needs_filter(const struct filter *f, const struct sending_interface 
     return to->index == own || !cidr_is_link_local(&f->address);
 }
 
-static int attach_to_all(const struct filter *f, uint32_t own, enum action how, struct ctl_error *e)
+static int attach_to_all(const struct filter *f, uint32_t own, enum filter_attach_mode how,
+                         struct ctl_error *e)
 {
-    struct interface_list all = {.own = own};
+    struct interface_list all = {.always_listed_index = own};
     struct net_interface link = {0};
     bool has_gap = false;
     int code = netlink_list_links(&all);
@@ -259,7 +262,7 @@ static int attach_to_all(const struct filter *f, uint32_t own, enum action how, 
                                     : "Load the modules sch_ingress and cls_bpf");
 }
 
-int filter_check(const struct filter *f, uint32_t own, struct ctl_error *e)
+int filter_check_attachable(const struct filter *f, uint32_t own, struct ctl_error *e)
 {
     return attach_to_all(f, own, CHECK, e);
 }
@@ -271,11 +274,11 @@ int filter_attach(const struct filter *f, uint32_t own, bool replaces, struct ct
 
 /* Attaches and removes a trial filter. Returns 0, or an error. The trial has a handle of its own,
  * because the holder may be on this host. */
-int filter_try(const struct filter *f, uint32_t own, struct ctl_error *e)
+int filter_trial_attach(const struct filter *f, uint32_t own, struct ctl_error *e)
 {
     struct filter trial = *f;
 
-    trial.handle = (uint32_t)getpid() | 1U << 30U;
+    trial.tc_handle = (uint32_t)getpid() | 1U << 30U;
     const int code = attach_to_all(&trial, own, REPLACE, e);
     filter_remove(&trial, own);
     return code;
@@ -283,12 +286,12 @@ int filter_try(const struct filter *f, uint32_t own, struct ctl_error *e)
 
 void filter_remove(const struct filter *f, uint32_t own)
 {
-    struct interface_list all = {.own = own};
+    struct interface_list all = {.always_listed_index = own};
 
     (void)netlink_list_links(&all);
     for (uint32_t i = 0; i < all.count; i++) {
         for (enum direction d = EGRESS; d <= INGRESS && needs_filter(f, &all.items[i], own); d++) {
-            netlink_remove_filter((struct filter_place){all.items[i].index, d, f->handle});
+            netlink_remove_filter((struct filter_place){all.items[i].index, d, f->tc_handle});
         }
     }
     mem_free(all.items);

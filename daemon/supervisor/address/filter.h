@@ -14,23 +14,23 @@
 
 struct filter {
     struct cidr address;
-    int programs[2]; /* by enum direction */
-    uint32_t handle; /* the same in each process, for one address */
+    int bpf_program_fds[2]; /* by enum direction */
+    uint32_t tc_handle;     /* the same in each process, for one address */
     /* the start and end of the silence; NULL if the filter is not loaded */
-    volatile uint64_t *times;
+    volatile uint64_t *drop_period;
 };
 
-/* Initializes the filter for an address without loading it, which is enough for filter_check() and
- * filter_remove(). */
+/* Initializes the filter for an address without loading it, which is enough for
+ * filter_check_attachable() and filter_remove(). */
 void filter_init(struct filter *f, const struct cidr *c);
 int filter_load(struct filter *f, struct ctl_error *e);
 /* Checks that filter_attach() would find a place on each interface. It changes nothing, and needs
  * no privileges. */
-int filter_check(const struct filter *f, uint32_t own, struct ctl_error *e);
+int filter_check_attachable(const struct filter *f, uint32_t own, struct ctl_error *e);
 /* Attaches and removes a trial filter, which also reveals a missing kernel module. */
-int filter_try(const struct filter *f, uint32_t own, struct ctl_error *e);
+int filter_trial_attach(const struct filter *f, uint32_t own, struct ctl_error *e);
 /* Sets the period in which the filter drops the address's packets, on mono_now_ms()'s clock. */
-void filter_set_period(const struct filter *f, uint64_t from, uint64_t until);
+void filter_set_drop_period(const struct filter *f, uint64_t from, uint64_t until);
 /* Attaches the filter to each interface that lacks it. `own` is the index of the address's
  * interface. With `replaces`, it also replaces a filter that an earlier process has left. */
 int filter_attach(const struct filter *f, uint32_t own, bool replaces, struct ctl_error *e);

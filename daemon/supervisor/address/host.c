@@ -14,7 +14,7 @@
 #include "supervisor/rules/lifetime.h"
 #include "supervisor/rules/supervisor.h"
 
-bool host_ipv6_has(const struct net_interface *link, const char *name)
+bool host_ipv6_setting_is_on(const struct net_interface *link, const char *name)
 {
     char path[128], first = '0';
 
@@ -34,11 +34,11 @@ int host_set_exit_status(int code, struct ctl_error *e)
     const bool is_transient = code == -ENOMEM || code == -ENOBUFS || code == -ENFILE ||
                               code == -EMFILE || code == -ENODEV || code == -EINTR;
 
-    e->status = is_transient ? SUPERVISOR_LOST : SUPERVISOR_FAILED;
+    e->exit_status = is_transient ? SUPERVISOR_LOST : SUPERVISOR_FAILED;
     return e->code;
 }
 
-static int refuse_socket(int code, struct ctl_error *e)
+static int fail_socket_error(int code, struct ctl_error *e)
 {
     if (code == -EPERM || code == -EACCES) {
         return ctl_fail(
@@ -66,21 +66,22 @@ static int find_link(const struct cidr *c, const char *interface, struct net_int
     }
     code = code ? code : netlink_scan_addresses(c, interface ? link->index : 0, s);
     if (code || interface) {
-        return code ? refuse_socket(code, e) : 0;
+        return code ? fail_socket_error(code, e) : 0;
     }
-    if (!s->found_on && (!s->subnet_on || s->is_ambiguous)) {
-        return ctl_fail(e, s->subnet_on ? -RD_EINVALID : -RD_ENOT_READY,
+    if (!s->found_on_interface && (!s->subnet_interface || s->is_subnet_ambiguous)) {
+        return ctl_fail(e, s->subnet_interface ? -RD_EINVALID : -RD_ENOT_READY,
                         "--address: %s a subnet that contains %s. Name one with --interface, or "
                         "append it to the address, as in %%eth0",
-                        s->subnet_on ? "several interfaces have" : "no interface has",
+                        s->subnet_interface ? "several interfaces have" : "no interface has",
                         cidr_text(c).text);
     }
-    code =
-        netlink_get_link(s->subnet_on && !s->is_ambiguous ? s->subnet_on : s->found_on, NULL, link);
-    return code ? refuse_socket(code, e) : 0;
+    code = netlink_get_link(s->subnet_interface && !s->is_subnet_ambiguous ? s->subnet_interface
+                                                                           : s->found_on_interface,
+                            NULL, link);
+    return code ? fail_socket_error(code, e) : 0;
 }
 
-static int refuse_address(const struct cidr *c, struct ctl_error *e)
+static int fail_not_host_address(const struct cidr *c, struct ctl_error *e)
 {
     return ctl_fail(
         e, -RD_EINVALID,
@@ -95,28 +96,28 @@ int host_find_interface(const char *interface, struct cidr *c, struct net_interf
     struct net_interface other = {0};
     const struct cidr given = c->prefix ? *c : cidr_with_full_prefix(c);
 
-    if (!cidr_is_for_host(&given)) {
-        return refuse_address(&given, e);
+    if (!cidr_is_usable_host_address(&given)) {
+        return fail_not_host_address(&given, e);
     }
     int code = find_link(c, interface, link, &s, e);
     if (code) {
         return code;
     }
     if (!c->prefix) {
-        c->prefix = s.subnet_on ? s.subnet_prefix : (uint8_t)(8 * cidr_size(c));
+        c->prefix = s.subnet_interface ? s.subnet_prefix : (uint8_t)(8 * cidr_address_bytes(c));
     }
-    if (!cidr_is_for_host(c)) {
-        return refuse_address(c, e);
+    if (!cidr_is_usable_host_address(c)) {
+        return fail_not_host_address(c, e);
     }
-    if (s.found_s > LIFETIME_SECONDS_MAX) {
-        (void)netlink_get_link(s.found_on, NULL, &other);
+    if (s.remaining_lifetime_s > LIFETIME_SECONDS_MAX) {
+        (void)netlink_get_link(s.found_on_interface, NULL, &other);
         return ctl_fail(e, -RD_ENOT_READY,
                         "--address: %s is configured on %s already, so it cannot move. Choose an "
                         "unused address, remove this one from the host's network configuration, "
                         "or stop keepalived if it has added it",
                         cidr_text(c).text, other.name);
     }
-    if (c->family == AF_INET6 && host_ipv6_has(link, "disable_ipv6")) {
+    if (c->family == AF_INET6 && host_ipv6_setting_is_on(link, "disable_ipv6")) {
         return ctl_fail(e, -RD_ENOT_READY,
                         "--address: IPv6 is disabled on %s. Set net.ipv6.conf.%s.disable_ipv6 to 0",
                         link->name, link->name);
@@ -132,7 +133,7 @@ bool host_has_keepalived_address(const char *interface, const struct cidr *c,
     struct cidr copy = *c;
 
     return find_link(&copy, interface, link, &s, &ignored) == 0 &&
-           s.found_s > LIFETIME_SECONDS_MAX && address_is_from_keepalived(c);
+           s.remaining_lifetime_s > LIFETIME_SECONDS_MAX && address_is_from_keepalived(c);
 }
 
 /* ---- Capabilities ---- */
@@ -154,9 +155,9 @@ static void drop_inheritable_capabilities(bool has_filter)
 
 int host_open_announcer(const struct cidr *c, bool has_filter, struct ctl_error *e)
 {
-    int code = netlink_may_change();
+    int code = netlink_check_net_admin();
     int fd = code ? code : announce_open(c);
 
     drop_inheritable_capabilities(has_filter);
-    return fd < 0 ? refuse_socket(fd, e) : fd;
+    return fd < 0 ? fail_socket_error(fd, e) : fd;
 }

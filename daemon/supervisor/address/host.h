@@ -21,7 +21,7 @@ int host_open_announcer(const struct cidr *c, bool has_filter, struct ctl_error 
 int host_set_exit_status(int code, struct ctl_error *e);
 
 /* Returns true if the interface's setting `name` in /proc/sys/net/ipv6/conf is on. */
-bool host_ipv6_has(const struct net_interface *link, const char *name);
+bool host_ipv6_setting_is_on(const struct net_interface *link, const char *name);
 
 /* Returns true if host_find_interface() fails because a program such as keepalived has added the
  * address. */

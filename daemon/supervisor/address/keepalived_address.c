@@ -13,7 +13,7 @@
 
 /* Returns true if the process with the file /proc/PID/comm is in another network namespace, as in a
  * container. Only root can see that for every process. */
-static bool has_other_network(const char *comm)
+static bool is_in_other_net_namespace(const char *comm)
 {
     char path[64];
     struct stat own, other;
@@ -34,7 +34,7 @@ static bool keepalived_runs(void)
         char name[32] = "";
 
         runs = fd >= 0 && read(fd, name, sizeof name - 1) > 0 && !strcmp(name, "keepalived\n") &&
-               !has_other_network(files.gl_pathv[i]);
+               !is_in_other_net_namespace(files.gl_pathv[i]);
         fd_close(fd);
     }
     globfree(&files);
@@ -42,7 +42,7 @@ static bool keepalived_runs(void)
 }
 
 /* Returns the bytes of an interface's address, or NULL if it is of another family. */
-static const void *bytes_of(const struct ifaddrs *a, int family)
+static const void *ip_address_bytes(const struct ifaddrs *a, int family)
 {
     const void *address = a->ifa_addr;
 
@@ -55,14 +55,14 @@ static const void *bytes_of(const struct ifaddrs *a, int family)
 
 /* Returns true if the interface of `own` has an older address of this family. The kernel lists IPv4
  * addresses from the oldest, and IPv6 addresses from the newest. */
-static bool has_older(const struct ifaddrs *all, const struct ifaddrs *own, int family)
+static bool has_older_address(const struct ifaddrs *all, const struct ifaddrs *own, int family)
 {
     const size_t size = strcspn(own->ifa_name, ":"); /* without a label */
     const struct ifaddrs *end = family == AF_INET ? own : NULL;
 
     for (const struct ifaddrs *a = family == AF_INET ? all : own->ifa_next; a && a != end;
          a = a->ifa_next) {
-        const void *bytes = bytes_of(a, family);
+        const void *bytes = ip_address_bytes(a, family);
 
         if (bytes && strcspn(a->ifa_name, ":") == size &&
             strncmp(a->ifa_name, own->ifa_name, size) == 0 &&
@@ -79,10 +79,10 @@ bool address_is_from_keepalived(const struct cidr *c)
     bool is_added = false;
 
     for (const struct ifaddrs *a = getifaddrs(&all) ? NULL : all; a; a = a->ifa_next) {
-        const void *bytes = bytes_of(a, c->family);
+        const void *bytes = ip_address_bytes(a, c->family);
 
-        is_added |=
-            bytes && memcmp(bytes, c->bytes, cidr_size(c)) == 0 && has_older(all, a, c->family);
+        is_added |= bytes && memcmp(bytes, c->bytes, cidr_address_bytes(c)) == 0 &&
+                    has_older_address(all, a, c->family);
     }
     freeifaddrs(all);
     return is_added || keepalived_runs();

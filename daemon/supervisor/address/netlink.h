@@ -29,11 +29,11 @@ struct
     sending_interface { /* an interface through which this host sends: not lo, and no port of a bridge or bond */
     uint32_t index;
     bool is_up;
-    bool has_ingress; /* an `ingress` qdisc leaves no place for egress filters */
+    bool has_ingress_qdisc; /* an `ingress` qdisc leaves no place for egress filters */
 };
 
 struct interface_list {
-    uint32_t own; /* the index of an interface that is listed in any case */
+    uint32_t always_listed_index; /* the index of an interface that is listed in any case */
     struct sending_interface
         *items; /* the caller frees these, also after an error. There may be duplicates */
     uint32_t count, capacity;
@@ -44,7 +44,7 @@ int netlink_list_links(struct interface_list *out);
 enum direction { EGRESS, INGRESS };
 
 struct filter_place { /* identifies a tc filter, always at priority 1 */
-    uint32_t index;
+    uint32_t interface_index;
     enum direction direction;
     uint32_t handle;
 };
@@ -60,16 +60,18 @@ int netlink_put_filter(struct filter_place at, int program, bool replaces);
 int netlink_may_put_filter(struct filter_place at);
 void netlink_remove_filter(struct filter_place at);
 
-struct address_scan {   /* how this host's addresses relate to one address and one interface */
-    uint32_t found_on;  /* an interface that has the address; or 0 */
-    uint32_t found_s;   /* the address's remaining lifetime; UINT32_MAX if it is permanent */
-    uint32_t subnet_on; /* the interface with the smallest subnet that contains the address; or 0 */
+struct address_scan { /* how this host's addresses relate to one address and one interface */
+    uint32_t found_on_interface; /* an interface that has the address; or 0 */
+    uint32_t
+        remaining_lifetime_s; /* the address's remaining lifetime; UINT32_MAX if it is permanent */
+    uint32_t
+        subnet_interface; /* the interface with the smallest subnet that contains the address; or 0 */
     uint8_t subnet_prefix;
-    bool is_ambiguous; /* another interface has that subnet, too */
-    bool is_primary;   /* IPv4: with its prefix length, it is the first address of its subnet */
+    bool is_subnet_ambiguous; /* another interface has that subnet, too */
+    bool is_primary; /* IPv4: with its prefix length, it is the first address of its subnet */
     /* The host's own address on the interface. If possible, one whose subnet contains the address,
      * or else one in the subnet of the address. Its family is 0 if there is none. */
-    struct cidr own;
+    struct cidr host_own_address;
 };
 
 /* Scans this host's addresses for `c` and for the subnets that contain it. Only subnets of the
@@ -77,15 +79,16 @@ struct address_scan {   /* how this host's addresses relate to one address and o
  * is also found only on that interface. */
 int netlink_scan_addresses(const struct cidr *c, uint32_t index, struct address_scan *out);
 
-int netlink_may_change(void); /* only tests; -EPERM if CAP_NET_ADMIN is missing */
+int netlink_check_net_admin(void); /* only tests; -EPERM if CAP_NET_ADMIN is missing */
 /* Adds the address to the interface with a lifetime of `seconds`, or restarts its lifetime. Returns
  * -EEXIST if the interface has the address and `replaces` is false. `label` may be "". */
 int netlink_put_address(const struct cidr *c, const char *label, uint32_t index, uint32_t seconds,
                         bool replaces, uint64_t by);
-/* These remove the address, and return 0 also if it was not there. netlink_remove_exact()
- * removes it only with the given prefix length, and netlink_remove() also as /32 (source.h). */
-int netlink_remove_exact(const struct cidr *c, uint32_t index);
-int netlink_remove(const struct cidr *c, uint32_t index);
+/* These remove the address, and return 0 also if it was not there. netlink_remove_with_prefix()
+ * removes it only with the given prefix length, and netlink_remove_address() also as /32
+ * (source.h). */
+int netlink_remove_with_prefix(const struct cidr *c, uint32_t index);
+int netlink_remove_address(const struct cidr *c, uint32_t index);
 /* Adds a route to the address's subnet, for when netlink_put_address() has added none. An IPv6
  * route expires after `seconds`. An IPv4 route has the source `from`, and ends with that
  * address. */

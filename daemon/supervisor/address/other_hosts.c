@@ -17,7 +17,7 @@ struct mac_text {
     char text[3 * ETH_ALEN];
 };
 
-static struct mac_text responder_of(const struct address *a)
+static struct mac_text responder_mac_text(const struct address *a)
 {
     const uint8_t *m = a->probe_round.responder.bytes;
     struct mac_text out;
@@ -27,16 +27,16 @@ static struct mac_text responder_of(const struct address *a)
     return out;
 }
 
-int others_open(struct addresses *all, struct ctl_error *e)
+int others_open_probe_socket(struct addresses *all, struct ctl_error *e)
 {
     struct cidr list[OPTION_VALUES_MAX];
 
     for (uint32_t i = 0; i < all->count; i++) {
         list[i] = all->items[i].cidr;
     }
-    all->prober = all->announcers[0] < 0 ? probe_open() : all->announcers[0];
+    all->probe_fd = all->announce_fds[0] < 0 ? probe_open() : all->announce_fds[0];
     const int code =
-        all->prober < 0 ? all->prober : probe_filter_addresses(all->prober, list, all->count);
+        all->probe_fd < 0 ? all->probe_fd : probe_filter_addresses(all->probe_fd, list, all->count);
     if (code) {
         (void)ctl_fail(e, -RD_EINVALID,
                        "cannot look for other hosts with %s: %s. Allow packet sockets "
@@ -54,15 +54,15 @@ static void record_reply(void *addresses, const struct probe_answer *answer)
     struct addresses *all = addresses;
 
     for (struct address *a = all->items; a < all->items + all->count; a++) {
-        if (a->link.index == answer->index && cidr_is_same(&a->cidr, &answer->address)) {
-            probe_round_add_reply(&a->probe_round, answer->reply, answer->from);
+        if (a->link.index == answer->interface_index && cidr_is_same(&a->cidr, &answer->address)) {
+            probe_round_add_reply(&a->probe_round, answer->reply_kind, answer->from);
         }
     }
 }
 
 static void forget_answers(struct addresses *all)
 {
-    probe_receive(all->prober, record_reply, all);
+    probe_receive(all->probe_fd, record_reply, all);
     for (struct address *a = all->items; a < all->items + all->count; a++) {
         a->probe_round = (struct probe_round){0};
     }
@@ -77,11 +77,11 @@ static void begin_round(struct addresses *all)
     for (const struct address *a = all->items; a < all->items + all->count; a++) {
         index = a->link.index == index ? index : 0;
     }
-    probe_listen(all->prober, index);
+    probe_bind_interface(all->probe_fd, index);
     for (struct address *a = all->items; a < all->items + all->count; a++) {
-        a->probe_round.pings &= !a->lifetime.put_at;
+        a->probe_round.sends_ping &= !a->lifetime.last_refresh_at;
         if (a->link.is_ethernet) {
-            probe_send(all->prober, &a->cidr, &a->link, &a->probe_round);
+            probe_send(all->probe_fd, &a->cidr, &a->link, &a->probe_round);
         }
     }
 }
@@ -95,9 +95,9 @@ static struct probe_finding end_round(struct addresses *all)
 {
     struct probe_finding worst = {PROBE_ROUND_NO_HOST, NULL};
 
-    probe_receive(all->prober, record_reply, all);
+    probe_receive(all->probe_fd, record_reply, all);
     for (struct address *a = all->items; a < all->items + all->count; a++) {
-        a->probe_round.has_own &= !a->lifetime.put_at;
+        a->probe_round.has_own_mac_reply &= !a->lifetime.last_refresh_at;
         const enum probe_round_result result = probe_round_end(&a->probe_round);
 
         worst = result > worst.result ? (struct probe_finding){result, a} : worst;
@@ -107,50 +107,50 @@ static struct probe_finding end_round(struct addresses *all)
 
 /* ---- The resource ---- */
 
-static void report_taken(struct addresses *all, const struct address *a)
+static void report_address_taken(struct addresses *all, const struct address *a)
 {
     (void)ctl_fail(&all->probe.error, -RD_ENOT_READY,
                    "another host (MAC %s) has %s on the network of %s. "
                    "Remove the address there, or give all hosts one lock name for it. If that MAC "
                    "is an ARP proxy, add --force",
-                   responder_of(a).text, cidr_text(&a->cidr).text, a->link.name);
-    struct trouble *trouble = resource_report_error(&all->probe, EVENT_FAILED);
+                   responder_mac_text(a).text, cidr_text(&a->cidr).text, a->link.name);
+    struct error_details *trouble = resource_report_error(&all->probe, EVENT_FAILED);
     trouble->is_transient = true;
-    trouble->ending = ENDING_ADDRESS_TAKEN;
+    trouble->release_cause = ENDING_ADDRESS_TAKEN;
     vacancy_start_backoff(&all->vacancy, mono_now_ms());
 }
 
-static struct fitness evaluate_fitness(struct resource *r, struct resource_context *c)
+static struct host_fitness evaluate_fitness(struct resource *r, struct resource_context *c)
 {
     struct addresses *all = r->self;
     const uint64_t now = mono_now_ms();
-    const bool is_due = now >= all->probe_at;
+    const bool is_due = now >= all->probe_round_ends_at;
 
     (void)c;
     if (!vacancy_is_backing_off(&all->vacancy, is_due && end_round(all).address, now)) {
-        return (struct fitness){.status = FITNESS_FIT};
+        return (struct host_fitness){.status = FITNESS_FIT};
     }
     if (is_due) {
         begin_round(all);
-        all->probe_at = ctl_deadline(ROUND_MS);
+        all->probe_round_ends_at = ctl_deadline_in(ROUND_MS);
     }
-    return (struct fitness){.status = FITNESS_UNFIT, .why = r->error.message};
+    return (struct host_fitness){.status = FITNESS_UNFIT, .why = r->error.message};
 }
 
-static void start(struct resource *r, struct resource_context *c)
+static void start_conflict_probe(struct resource *r, struct resource_context *c)
 {
     const struct tenure *t = &c->supervisor->tenure;
     struct addresses *all = r->self;
 
     forget_answers(all);
-    all->vacancy = vacancy_begin(t->has_waited, t->deadline.is_short, mono_now_ms());
+    all->vacancy = vacancy_begin(t->has_waited_in_queue, t->deadline.has_short_ttl, mono_now_ms());
     all->has_printed_other_host = false;
-    all->probe_at = all->warn_at = 0;
-    all->watch_at = all->vacancy.began + VACANCY_MAX_LINGER_MS;
+    all->probe_round_ends_at = all->next_conflict_warning_at = 0;
+    all->next_holder_probe_at = all->vacancy.probing_began_at + VACANCY_MAX_LINGER_MS;
     for (const struct address *a = all->items; a < all->items + all->count; a++) {
-        r->due = a->link.is_ethernet ? 0 : r->due;
+        r->next_poll_at = a->link.is_ethernet ? 0 : r->next_poll_at;
     }
-    if (r->due) {
+    if (r->next_poll_at) {
         (void)resource_report(r, EVENT_UP);
     }
 }
@@ -162,20 +162,20 @@ static void check_addresses_unused(struct addresses *all, const struct resource_
     const struct address *a = found.address;
     const enum vacancy_step step = vacancy_step(&all->vacancy, a != NULL, mono_now_ms());
 
-    r->due = UINT64_MAX;
+    r->next_poll_at = UINT64_MAX;
     if (a && step == VACANCY_TAKEN) {
-        report_taken(all, a);
+        report_address_taken(all, a);
     } else if (a && found.result == PROBE_ROUND_HOST && !all->has_printed_other_host) {
         ctl_note(c->ctl,
                  "raftctl: lock: another host (MAC %s) has %s: waiting up to %s for its removal",
-                 responder_of(a).text, cidr_text(&a->cidr).text,
+                 responder_mac_text(a).text, cidr_text(&a->cidr).text,
                  human_duration_text(VACANCY_MAX_LINGER_MS).text);
         all->has_printed_other_host = true;
     }
     if (step == VACANCY_PROBE) {
         begin_round(all);
-        r->due = all->vacancy.due =
-            ctl_deadline(all->vacancy.pause_ms); /* the send may have been late */
+        r->next_poll_at = all->vacancy.next_step_at =
+            ctl_deadline_in(all->vacancy.probe_interval_ms); /* the send may have been late */
     } else if (step == VACANCY_FREE) {
         (void)resource_report(r, EVENT_UP);
     }
@@ -188,44 +188,46 @@ static void probe_while_holding(struct addresses *all, uint64_t now)
 {
     struct probe_finding found = {PROBE_ROUND_NO_HOST, NULL};
 
-    if (all->probe_at && now >= all->probe_at) {
+    if (all->probe_round_ends_at && now >= all->probe_round_ends_at) {
         found = end_round(all);
-        all->probe_at = 0;
+        all->probe_round_ends_at = 0;
     }
-    if (found.address && found.result == PROBE_ROUND_HOST && now >= all->warn_at) {
+    if (found.address && found.result == PROBE_ROUND_HOST && now >= all->next_conflict_warning_at) {
         ctl_warn("lock",
                  "another host (MAC %s) has %s, too, so clients may reach the wrong one. Remove "
                  "the address there",
-                 responder_of(found.address).text, cidr_text(&found.address->cidr).text);
-        all->warn_at = now + WARN_MS;
+                 responder_mac_text(found.address).text, cidr_text(&found.address->cidr).text);
+        all->next_conflict_warning_at = now + WARN_MS;
     }
-    if (now >= all->watch_at) {
+    if (now >= all->next_holder_probe_at) {
         forget_answers(all);
-        all->watch_at = now + PROBE_MS;
+        all->next_holder_probe_at = now + PROBE_MS;
     } else if (found.result != PROBE_ROUND_UNCLEAR) {
         return;
     }
     begin_round(all);
-    all->probe_at = ctl_deadline(ROUND_MS);
+    all->probe_round_ends_at = ctl_deadline_in(ROUND_MS);
 }
 
-static void turn(struct resource *r, struct resource_context *c)
+static void poll_conflict_probe(struct resource *r, struct resource_context *c)
 {
     struct addresses *all = r->self;
     const uint64_t now = mono_now_ms();
 
-    if (now >= r->due) {
+    if (now >= r->next_poll_at) {
         check_addresses_unused(all, c);
-    } else if (all->items[0].lifetime.put_at) {
+    } else if (all->items[0].lifetime.last_refresh_at) {
         probe_while_holding(all, now);
     }
 }
 
-static void stop(struct resource *r, struct resource_context *c)
+static void stop_conflict_probe(struct resource *r, struct resource_context *c)
 {
     (void)c;
     (void)resource_report(r, EVENT_DOWN);
 }
 
-const struct resource_kind others_probe = {
-    .evaluate_fitness = evaluate_fitness, .start = start, .turn = turn, .stop = stop};
+const struct resource_kind others_probe = {.evaluate_fitness = evaluate_fitness,
+                                           .start = start_conflict_probe,
+                                           .poll = poll_conflict_probe,
+                                           .stop = stop_conflict_probe};

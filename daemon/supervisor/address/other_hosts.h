@@ -10,6 +10,6 @@ extern const struct resource_kind others_probe;
 
 /* Opens the socket that probes for other hosts with the lock's addresses. Call it after the
  * addresses are parsed. Returns 0, or an error. */
-int others_open(struct addresses *all, struct ctl_error *e);
+int others_open_probe_socket(struct addresses *all, struct ctl_error *e);
 
 #endif

@@ -105,7 +105,7 @@ int probe_filter_addresses(int fd, const struct cidr *addresses, uint32_t count)
     for (const struct cidr *c = addresses; c < addresses + count; c++) {
         uint32_t word;
 
-        memcpy(&word, c->bytes + cidr_size(c) - sizeof word, sizeof word);
+        memcpy(&word, c->bytes + cidr_address_bytes(c) - sizeof word, sizeof word);
         code[size++] = (struct sock_filter)SKIP(ntohl(word), 0, 1);
         code[size++] = (struct sock_filter)BPF_STMT(BPF_RET, sizeof(union packet));
     }
@@ -116,7 +116,7 @@ int probe_filter_addresses(int fd, const struct cidr *addresses, uint32_t count)
     return setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof program) ? -errno : 0;
 }
 
-void probe_listen(int fd, uint32_t index)
+void probe_bind_interface(int fd, uint32_t index)
 {
     const struct sockaddr_ll on = {
         .sll_family = AF_PACKET, .sll_protocol = htons(ETH_P_ALL), .sll_ifindex = (int)index};
@@ -126,7 +126,7 @@ void probe_listen(int fd, uint32_t index)
 
 /* ---- Probes ---- */
 
-struct ether_arp probe_arp(const struct cidr *c, const struct net_interface *link)
+struct ether_arp probe_build_arp(const struct cidr *c, const struct net_interface *link)
 {
     struct ether_arp arp = {.ea_hdr = {.ar_hrd = htons(ARPHRD_ETHER),
                                        .ar_pro = htons(ETH_P_IP),
@@ -143,7 +143,7 @@ struct probe_frame {
     union packet packet;
     size_t size;
     uint16_t protocol;
-    struct mac all; /* the destination that reaches each host that may have the address */
+    struct mac broadcast_mac; /* the destination that reaches each host that may have the address */
 };
 
 static const struct mac broadcast = {{0xff, 0xff, 0xff, 0xff, 0xff, 0xff}};
@@ -179,19 +179,19 @@ static void finish_ipv6(struct probe_frame *f, uint16_t body_size)
 
 /* Returns the probe for an address: an ARP request, or an IPv6 neighbor solicitation. The latter
  * goes to the multicast group of all addresses with the same last three bytes. */
-static struct probe_frame probe_of(const struct cidr *c, const struct net_interface *link)
+static struct probe_frame build_probe_frame(const struct cidr *c, const struct net_interface *link)
 {
     if (c->family == AF_INET) {
         return (struct probe_frame){
-            {probe_arp(c, link)}, sizeof(struct ether_arp), ETH_P_ARP, broadcast};
+            {probe_build_arp(c, link)}, sizeof(struct ether_arp), ETH_P_ARP, broadcast};
     }
     struct probe_frame f = {.packet.advert.head.ip.ip6_dst.s6_addr = {0xff, 0x02, [11] = 1, 0xff},
-                            .all = {{0x33, 0x33}}};
+                            .broadcast_mac = {{0x33, 0x33}}};
     struct solicitation *s = &f.packet.advert.head;
 
     s->ip.ip6_hlim = 255;
     memcpy(s->ip.ip6_dst.s6_addr + 13, c->bytes + 13, 3);
-    memcpy(f.all.bytes + 2, s->ip.ip6_dst.s6_addr + 12, 4);
+    memcpy(f.broadcast_mac.bytes + 2, s->ip.ip6_dst.s6_addr + 12, 4);
     s->body.nd_ns_type = ND_NEIGHBOR_SOLICIT;
     memcpy(&s->body.nd_ns_target, c->bytes, sizeof c->bytes);
     finish_ipv6(&f, sizeof s->body);
@@ -199,17 +199,17 @@ static struct probe_frame probe_of(const struct cidr *c, const struct net_interf
 }
 
 /* Returns a ping from `own` to the address `c`. Its hop limit is 1, so no router forwards it. */
-static struct probe_frame ping_of(const struct cidr *c, const struct cidr *own)
+static struct probe_frame build_ping_frame(const struct cidr *c, const struct cidr *own)
 {
     struct probe_frame f;
     union packet *p = &f.packet;
 
     memset(&f, 0, sizeof f);
-    f.all = broadcast;
+    f.broadcast_mac = broadcast;
     if (c->family == AF_INET6) {
         p->ping6.ip.ip6_hlim = 1;
-        memcpy(&p->ping6.ip.ip6_src, own->bytes, cidr_size(c));
-        memcpy(&p->ping6.ip.ip6_dst, c->bytes, cidr_size(c));
+        memcpy(&p->ping6.ip.ip6_src, own->bytes, cidr_address_bytes(c));
+        memcpy(&p->ping6.ip.ip6_dst, c->bytes, cidr_address_bytes(c));
         p->ping6.body.icmp6_type = ICMP6_ECHO_REQUEST;
         p->ping6.body.icmp6_id = htons(PING_ID);
         finish_ipv6(&f, sizeof p->ping6.body);
@@ -222,8 +222,8 @@ static struct probe_frame ping_of(const struct cidr *c, const struct cidr *own)
                                  .tot_len = htons(sizeof p->ping4),
                                  .ttl = 1,
                                  .protocol = IPPROTO_ICMP};
-    memcpy(&p->ping4.ip.saddr, own->bytes, cidr_size(c));
-    memcpy(&p->ping4.ip.daddr, c->bytes, cidr_size(c));
+    memcpy(&p->ping4.ip.saddr, own->bytes, cidr_address_bytes(c));
+    memcpy(&p->ping4.ip.daddr, c->bytes, cidr_address_bytes(c));
     p->ping4.ip.check = checksum(&p->ping4.ip, sizeof p->ping4.ip, 0);
     p->ping4.body.type = ICMP_ECHO;
     p->ping4.body.un.echo.id = htons(PING_ID);
@@ -248,18 +248,19 @@ static void send_to(int fd, const struct probe_frame *f, const struct net_interf
 void probe_send(int fd, const struct cidr *c, const struct net_interface *link,
                 const struct probe_round *h)
 {
-    struct probe_frame f = probe_of(c, link);
+    struct probe_frame f = build_probe_frame(c, link);
     struct address_scan s = {0};
 
-    send_to(fd, &f, link, f.all.bytes);
+    send_to(fd, &f, link, f.broadcast_mac.bytes);
     for (int i = 0; h->has_unicast_probes && i <= PROBE_ROUND_DECOYS; i++) {
-        send_to(fd, &f, link, i ? link->mac : h->asked.bytes);
+        send_to(fd, &f, link, i ? link->mac : h->unicast_target_mac.bytes);
     }
-    if (h->pings && netlink_scan_addresses(c, link->index, &s) == 0 && s.own.family) {
-        f = ping_of(c, &s.own);
-        send_to(fd, &f, link, f.all.bytes);
+    if (h->sends_ping && netlink_scan_addresses(c, link->index, &s) == 0 &&
+        s.host_own_address.family) {
+        f = build_ping_frame(c, &s.host_own_address);
+        send_to(fd, &f, link, f.broadcast_mac.bytes);
         if (h->has_unicast_probes) {
-            send_to(fd, &f, link, h->asked.bytes);
+            send_to(fd, &f, link, h->unicast_target_mac.bytes);
         }
     }
 }
@@ -268,7 +269,7 @@ void probe_send(int fd, const struct cidr *c, const struct net_interface *link,
 
 /* Returns true if the MAC belongs to an interface of this host. That happens because a second
  * interface in the same network answers for all IPv4 addresses of this host. */
-static bool is_own(const struct ifaddrs *interfaces, const uint8_t *mac)
+static bool is_own_mac(const struct ifaddrs *interfaces, const uint8_t *mac)
 {
     for (const struct ifaddrs *i = interfaces; i; i = i->ifa_next) {
         const struct sockaddr_ll *own = (const void *)i->ifa_addr;
@@ -282,28 +283,28 @@ static bool is_own(const struct ifaddrs *interfaces, const uint8_t *mac)
 
 /* Parses a received packet into a reply to a probe. It uses the MAC inside the packet if there is
  * one, because a switch may send the reply from its own MAC. */
-static struct probe_answer answer_of(const union packet *p, const struct sockaddr_ll *from)
+static struct probe_answer parse_probe_reply(const union packet *p, const struct sockaddr_ll *from)
 {
     struct probe_answer a = {.address.family = AF_INET,
-                             .index = (uint32_t)from->sll_ifindex,
-                             .reply = PROBE_REPLY_PROOF};
+                             .interface_index = (uint32_t)from->sll_ifindex,
+                             .reply_kind = PROBE_REPLY_PROOF};
     const void *address = &p->ping4.ip.saddr, *mac = from->sll_addr;
 
     if (from->sll_protocol == htons(ETH_P_ARP)) {
-        a.reply = p->arp.arp_op == htons(ARPOP_REPLY) ? PROBE_REPLY_ANSWER : PROBE_REPLY_PROOF;
+        a.reply_kind = p->arp.arp_op == htons(ARPOP_REPLY) ? PROBE_REPLY_ANSWER : PROBE_REPLY_PROOF;
         address = p->arp.arp_spa;
         mac = p->arp.arp_sha;
     } else if (from->sll_protocol == htons(ETH_P_IPV6)) {
         const bool is_advert = p->ping6.body.icmp6_type == ND_NEIGHBOR_ADVERT;
 
         a.address.family = AF_INET6;
-        a.reply = is_advert ? PROBE_REPLY_ANSWER : PROBE_REPLY_PROOF;
+        a.reply_kind = is_advert ? PROBE_REPLY_ANSWER : PROBE_REPLY_PROOF;
         address = is_advert ? &p->advert.head.body.nd_ns_target : &p->ping6.ip.ip6_src;
         if (is_advert && p->advert.option.nd_opt_type == ND_OPT_TARGET_LINKADDR) {
             mac = &p->advert.mac;
         }
     }
-    memcpy(a.address.bytes, address, cidr_size(&a.address));
+    memcpy(a.address.bytes, address, cidr_address_bytes(&a.address));
     memcpy(&a.from, mac, sizeof a.from);
     return a;
 }
@@ -321,13 +322,13 @@ void probe_receive(int fd, void (*take)(void *arg, const struct probe_answer *an
         if (recvfrom(fd, &p, sizeof p, 0, (struct sockaddr *)&from, &size) < 0) {
             break;
         }
-        struct probe_answer answer = answer_of(&p, &from);
-        const bool is_of_this_host =
-            (interfaces || getifaddrs(&interfaces) == 0) && is_own(interfaces, answer.from.bytes);
+        struct probe_answer answer = parse_probe_reply(&p, &from);
+        const bool is_of_this_host = (interfaces || getifaddrs(&interfaces) == 0) &&
+                                     is_own_mac(interfaces, answer.from.bytes);
 
         if (from.sll_pkttype < PACKET_OTHERHOST &&
-            (!is_of_this_host || answer.reply == PROBE_REPLY_ANSWER)) {
-            answer.reply = is_of_this_host ? PROBE_REPLY_OWN : answer.reply;
+            (!is_of_this_host || answer.reply_kind == PROBE_REPLY_ANSWER)) {
+            answer.reply_kind = is_of_this_host ? PROBE_REPLY_OWN : answer.reply_kind;
             take(arg, &answer);
         }
     }

@@ -14,21 +14,21 @@
 
 struct probe_answer {
     struct cidr address;
-    uint32_t index; /* of the interface */
-    enum probe_reply reply;
+    uint32_t interface_index; /* of the interface */
+    enum probe_reply reply_kind;
     struct mac from;
 };
 
 /* Returns an ARP probe for an IPv4 address. An announcement is the same packet with the address as
  * its sender. */
-struct ether_arp probe_arp(const struct cidr *c, const struct net_interface *link);
+struct ether_arp probe_build_arp(const struct cidr *c, const struct net_interface *link);
 
 int probe_open(void); /* returns a socket that receives nothing yet, or -errno */
 /* Makes the socket receive only the packets about these addresses. Returns 0, or -errno. */
 int probe_filter_addresses(int fd, const struct cidr *addresses, uint32_t count);
 /* Binds the probe socket to the interface `index`, or to all if that is 0. Call it before each
  * round. */
-void probe_listen(int fd, uint32_t index);
+void probe_bind_interface(int fd, uint32_t index);
 /* Sends one round of probes for the address. Errors are ignored, because a probe that cannot be
  * sent is like one that is lost. */
 void probe_send(int fd, const struct cidr *c, const struct net_interface *link,

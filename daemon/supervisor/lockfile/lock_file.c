@@ -32,7 +32,7 @@ static int fail_to_read(const char *path, int error, struct ctl_error *e)
     (void)ctl_fail(e, -RD_EINVALID, "%s does not exist. Create it", path);
     const size_t used = strlen(e->message);
     (void)snprintf(e->message + used, sizeof e->message - used, EXAMPLE);
-    e->example_size = strlen(e->message + used);
+    e->trailing_example_size = strlen(e->message + used);
     return e->code;
 }
 
@@ -51,7 +51,7 @@ static int check_permissions(const char *path, const char *part, const struct st
     return ctl_fail(e, -RD_EPERMISSION,
                     "another user can change %s, and so run commands as this user. %s: %s %s", path,
                     S_ISDIR(st->st_mode) ? "Move it to another directory, or run" : "Run",
-                    is_own ? "chmod go-w" : "chown -h root", shell_path(part).text);
+                    is_own ? "chmod go-w" : "chown -h root", shell_quote_path(part).text);
 }
 
 /* Checks that the lock file is a readable regular file that no other user can change. Returns 0, or
@@ -94,16 +94,16 @@ static int check_path(const char *path, struct ctl_error *e)
 /* ---- Values ---- */
 
 struct lock_file_parser {
-    enum option_id ids[OPT_COUNT]; /* the option of each key */
-    struct invocation *inv;
+    enum option_id option_ids[OPT_COUNT]; /* the option of each key */
+    struct invocation *invocation;
     /* values that the command line overrides, which are only checked */
     struct invocation overridden;
     struct ctl_error error;
-    uint32_t continued; /* the first line that ends with a backslash */
+    uint32_t first_backslash_line; /* the first line that ends with a backslash */
 };
 
 /* Keeps an allocated block reachable until the process ends, and returns it. It is never freed. */
-static void *keep_block(void *block)
+static void *retain_until_exit(void *block)
 {
     static void **kept;
     static uint32_t count, capacity;
@@ -112,36 +112,37 @@ static void *keep_block(void *block)
     return kept[count++] = block;
 }
 
-static char *keep_string(const char *text)
+static char *copy_string_until_exit(const char *text)
 {
-    return keep_block(mem_strdup(text));
+    return retain_until_exit(mem_strdup(text));
 }
 
 /* Returns a script from the lock file as the shell should get it. The shell itself interprets
  * quotes and comments. Only quotes around the whole script are removed, unless the shell needs them
  * for the path of a program. */
-static char *read_script(const char *typed)
+static char *unquote_script_value(const char *typed)
 {
-    char *copy = keep_string(typed);
-    char *inner = typed_read(copy, TYPED_TEXT, NULL);
+    char *copy = copy_string_until_exit(typed);
+    char *inner = typed_extract_value(copy, TYPED_TEXT, NULL);
     const char *after = typed + (inner - copy) + strlen(inner);
     const bool is_wrapped =
         inner > copy && !strchr(inner, *typed) && after[strcspn(after, "#;")] != ';';
     const bool is_path = *inner == '$' || access(inner, F_OK) == 0;
 
-    return !*inner || (is_wrapped && !is_path) ? inner : keep_string(typed);
+    return !*inner || (is_wrapped && !is_path) ? inner : copy_string_until_exit(typed);
 }
 
 /* Appends to `address` the `dev NAME` and `label NAME` that follow it in a list. Returns the next
  * item of the list, or NULL. */
-static char *join_names(struct buf *address, char **rest)
+static char *append_dev_and_label(struct buf *address, char **rest)
 {
     char *word = strtok_r(NULL, SEPARATORS, rest);
 
     while (word && (strcmp(word, "dev") == 0 || strcmp(word, "label") == 0)) {
         char *name = strtok_r(NULL, SEPARATORS, rest);
 
-        buf_printf(address, " %s %s", word, name ? typed_read(name, TYPED_WORD, NULL) : "");
+        buf_printf(address, " %s %s", word,
+                   name ? typed_extract_value(name, TYPED_WORD, NULL) : "");
         word = strtok_r(NULL, SEPARATORS, rest);
     }
     return word;
@@ -162,9 +163,10 @@ static int parse_list(struct invocation *inv, enum option_id id, char *list, uin
     do {
         struct buf text = BUF_INIT;
 
-        buf_put_str(&text, item ? typed_read(item, TYPED_WORD, NULL) : "");
-        item = id == OPT_VIP ? join_names(&text, &rest) : strtok_r(NULL, SEPARATORS, &rest);
-        code = options_set_value(inv, id, keep_string(buf_str(&text)), line, e);
+        buf_put_str(&text, item ? typed_extract_value(item, TYPED_WORD, NULL) : "");
+        item =
+            id == OPT_VIP ? append_dev_and_label(&text, &rest) : strtok_r(NULL, SEPARATORS, &rest);
+        code = options_set_value(inv, id, copy_string_until_exit(buf_str(&text)), line, e);
         buf_done(&text);
     } while (code == 0 && item);
     return code;
@@ -173,36 +175,40 @@ static int parse_list(struct invocation *inv, enum option_id id, char *list, uin
 static const char *parse_key(void *arg, uint32_t key, const char *typed, uint32_t line)
 {
     struct lock_file_parser *r = arg;
-    const enum option_id id = r->ids[key];
-    struct invocation *inv = r->inv->text[id] && !r->inv->line[id] ? &r->overridden : r->inv;
+    const enum option_id id = r->option_ids[key];
+    struct invocation *inv =
+        r->invocation->text[id] && !r->invocation->file_line[id] ? &r->overridden : r->invocation;
     const unsigned how = id == OPT_VALUE                       ? TYPED_TEXT | TYPED_SECRET
                          : id == OPT_SOCKET || id == OPT_LABEL ? TYPED_TEXT
                                                                : TYPED_WORD;
     struct buf warning = BUF_INIT;
-    char *text =
-        ctl_options[id].script ? read_script(typed) : typed_read(keep_string(typed), how, &warning);
+    char *text = ctl_options[id].script_kind
+                     ? unquote_script_value(typed)
+                     : typed_extract_value(copy_string_until_exit(typed), how, &warning);
     int code;
 
-    if (!r->continued && *typed && typed[strlen(typed) - 1] == '\\') {
-        r->continued = line;
+    if (!r->first_backslash_line && *typed && typed[strlen(typed) - 1] == '\\') {
+        r->first_backslash_line = line;
     }
     if (!warning.size && id == OPT_PREFER && strpbrk(text, "\"',")) {
         buf_printf(&warning, "is read as the one name %s. Name one member, without quotes", text);
     }
-    if (warning.size && inv == r->inv) {
+    if (warning.size && inv == r->invocation) {
         lock_file_warn(inv, id, line, buf_str(&warning));
     }
     buf_done(&warning);
-    const char *lookalike = typed_check(typed, ctl_options[id].script ? TYPED_TEXT : how);
+    const char *lookalike =
+        typed_check_lookalikes(typed, ctl_options[id].script_kind ? TYPED_TEXT : how);
     if (lookalike) {
         code = ctl_fail(&r->error, -RD_EUSAGE, "%s: %s", ctl_options[id].name, lookalike);
-    } else if (options_values(inv, id)) {
+    } else if (options_value_list(inv, id)) {
         code = parse_list(inv, id, text, line, &r->error);
-    } else if (inv->line[id]) {
-        code = ctl_fail(&r->error, -RD_EUSAGE,
-                        "%s is set twice, first on line %u; delete one of the two lines%s",
-                        ctl_options[id].name, inv->line[id],
-                        ctl_options[id].script == SCRIPT_PLAIN ? ", or join them with &&" : "");
+    } else if (inv->file_line[id]) {
+        code =
+            ctl_fail(&r->error, -RD_EUSAGE,
+                     "%s is set twice, first on line %u; delete one of the two lines%s",
+                     ctl_options[id].name, inv->file_line[id],
+                     ctl_options[id].script_kind == SCRIPT_PLAIN ? ", or join them with &&" : "");
     } else {
         code = options_set_value(inv, id, text, line, &r->error);
     }
@@ -211,7 +217,7 @@ static const char *parse_key(void *arg, uint32_t key, const char *typed, uint32_
 
 static int read_keys(const char *path, struct invocation *inv, struct ctl_error *e)
 {
-    struct lock_file_parser r = {.ids = {OPT_SOCKET}, .inv = inv};
+    struct lock_file_parser r = {.option_ids = {OPT_SOCKET}, .invocation = inv};
     const char *names[OPT_COUNT] = {ctl_options[OPT_SOCKET].name};
     struct buf errors = BUF_INIT;
     uint32_t count = 1;
@@ -219,18 +225,18 @@ static int read_keys(const char *path, struct invocation *inv, struct ctl_error 
     for (const enum option_id *o = inv->command->options; *o != OPT_END; o++) {
         if (*o != OPT_LOCK_FILE && *o != OPT_DRY_RUN && *o != OPT_CLEAN_UP && *o != OPT_RELOAD &&
             *o != OPT_FREE_UNITS) {
-            r.ids[count] = *o;
+            r.option_ids[count] = *o;
             names[count++] = ctl_options[*o].name;
         }
     }
-    config_read_keys(path,
-                     &(struct config_keys){"lock", names, parse_key, &r, keepalived_keyword_advice},
-                     &errors);
+    config_read_keys(
+        path, &(struct config_file_schema){"lock", names, parse_key, &r, keepalived_keyword_advice},
+        &errors);
     const int first = (int)strcspn(buf_str(&errors), "\n");
     const int code = first ? ctl_fail(e, -RD_EINVALID, "%.*s", first, buf_str(&errors)) : 0;
-    if (code && r.continued) {
+    if (code && r.first_backslash_line) {
         (void)ctl_fail(e, code, "%s. The \\ at the end of line %u does not continue that line",
-                       e->message, r.continued);
+                       e->message, r.first_backslash_line);
     }
     buf_done(&errors);
     return code;
@@ -238,15 +244,15 @@ static int read_keys(const char *path, struct invocation *inv, struct ctl_error 
 
 int lock_file_read(const char *path, struct invocation *inv, struct ctl_error *e)
 {
-    inv->text[OPT_LOCK_FILE] = keep_string(path);
+    inv->text[OPT_LOCK_FILE] = copy_string_until_exit(path);
     if (check_path(path, e) || read_keys(path, inv, e)) {
-        e->status = inv->command->usage_status;
+        e->exit_status = inv->command->usage_exit_status;
         return e->code;
     }
     return 0;
 }
 
-int lock_file_locate_error(const struct invocation *inv, uint32_t line, struct ctl_error *e)
+int lock_file_add_error_location(const struct invocation *inv, uint32_t line, struct ctl_error *e)
 {
     struct ctl_error placed;
 
@@ -261,13 +267,13 @@ void lock_file_warn(struct invocation *inv, enum option_id id, uint32_t line, co
 {
     struct ctl_error warning;
     const size_t size = inv->warnings_count * sizeof *inv->warnings;
-    const char **warnings = (const char **)keep_block(mem_zalloc(size + sizeof *warnings));
+    const char **warnings = (const char **)retain_until_exit(mem_zalloc(size + sizeof *warnings));
 
     (void)ctl_fail(&warning, 0, "%s%s: %s", line ? "" : "--", ctl_options[id].name, text);
-    (void)lock_file_locate_error(inv, line, &warning);
+    (void)lock_file_add_error_location(inv, line, &warning);
     if (size) {
         memcpy((void *)warnings, (const void *)inv->warnings, size);
     }
-    warnings[inv->warnings_count++] = keep_string(warning.message);
+    warnings[inv->warnings_count++] = copy_string_until_exit(warning.message);
     inv->warnings = warnings;
 }

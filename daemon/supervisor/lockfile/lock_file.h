@@ -12,7 +12,7 @@
 int lock_file_read(const char *path, struct invocation *inv, struct ctl_error *e);
 
 /* Puts "FILE:LINE: " before the error's message, unless `line` is 0. Returns e->code. */
-int lock_file_locate_error(const struct invocation *inv, uint32_t line, struct ctl_error *e);
+int lock_file_add_error_location(const struct invocation *inv, uint32_t line, struct ctl_error *e);
 
 /* Adds "FILE:LINE: KEY: text" to inv->warnings. A `line` of 0 means the command line. */
 void lock_file_warn(struct invocation *inv, enum option_id id, uint32_t line, const char *text);

@@ -31,20 +31,23 @@ static bool is_escape(const char *at, char quote)
     return *at == '\\' && at[1] && quote != '\'' && (quote != '"' || strchr("$`\"\\\n", at[1]));
 }
 
-static const char *read_plain(const char *at, struct script_word *w)
+static const char *read_non_operator_word(const char *at, struct script_word *w)
 {
     for (char quote = 0; *at && (quote || !strchr(" \t" OPERATORS, *at));) {
         if (is_escape(at, quote)) {
             buf_put(&w->value, at + 1, 1);
             at += 2;
         } else if (quote != '\'' && *at == '$' && (at[1] == '(' || at[1] == '{')) {
-            w->is_expanded = true;
+            w->needs_shell_expansion = true;
             at = after_brackets(at);
         } else if (quote ? *at == quote : strchr("\"'`", *at) != NULL) {
-            w->is_expanded |= *at == '`';
+            w->needs_shell_expansion |= *at == '`';
             quote = (char)(quote ^ *at++);
         } else {
-            w->is_expanded |= strchr(quote == '\'' ? "" : quote ? "$`" : "$*?~", *at) != NULL;
+            w->needs_shell_expansion |= strchr(quote == '\'' ? ""
+                                               : quote       ? "$`"
+                                                             : "$*?~",
+                                               *at) != NULL;
             buf_put(&w->value, at++, 1);
         }
     }
@@ -71,17 +74,18 @@ bool script_next_word(const char *at, struct script_word *w)
     if (w->is_operator) {
         buf_put(&w->value, at, (size_t)(w->end - at));
     } else {
-        w->end = read_plain(at, w);
+        w->end = read_non_operator_word(at, w);
     }
     return true;
 }
 
 /* Returns where another command begins within the word: at "$(", at a backtick, or in the next line
  * after an open quote. Returns NULL if none does. */
-static const char *inner_command(const struct script_word *w)
+static const char *find_nested_command(const struct script_word *w)
 {
     for (const char *at = w->start; at < w->end; at++) {
-        if (*at == '\n' || (w->is_expanded && (*at == '`' || strncmp(at, "$(", 2) == 0))) {
+        if (*at == '\n' ||
+            (w->needs_shell_expansion && (*at == '`' || strncmp(at, "$(", 2) == 0))) {
             return at;
         }
     }
@@ -90,7 +94,7 @@ static const char *inner_command(const struct script_word *w)
 
 /* Adds the word that is written from `start` to `end`, unless it is the 2 of "2>". A word with "${"
  * stays as it is written, because a part of its value is unknown. */
-static void add_word(struct script_step *s, const char *start, const char *end)
+static void add_word(struct script_simple_command *s, const char *start, const char *end)
 {
     const bool is_descriptor = *end == '>' && start + strspn(start, "0123456789") == end;
     struct script_word w = {0};
@@ -104,19 +108,19 @@ static void add_word(struct script_step *s, const char *start, const char *end)
     buf_done(&w.value);
 }
 
-const char *script_read_step(const char *text, struct script_step *s)
+const char *script_read_simple_command(const char *text, struct script_simple_command *s)
 {
     struct script_word w = {.end = text};
     const char *rest = NULL;
 
     s->count = 0;
-    s->feeds_next = false;
+    s->pipes_into_next = false;
     while (!rest && script_next_word(w.end, &w)) {
         if (w.is_operator && !strpbrk(buf_str(&w.value), "<>")) {
-            s->feeds_next = strcmp(buf_str(&w.value), "|") == 0;
+            s->pipes_into_next = strcmp(buf_str(&w.value), "|") == 0;
             rest = w.end;
         } else {
-            const char *inner = inner_command(&w);
+            const char *inner = find_nested_command(&w);
 
             add_word(s, w.start, inner ? inner : w.end);
             rest = inner ? inner + 1 : NULL;
@@ -128,10 +132,10 @@ const char *script_read_step(const char *text, struct script_step *s)
 
 bool script_is_leader_check(const char *script)
 {
-    struct script_step step;
+    struct script_simple_command step;
     bool asks = false;
 
-    if (script_read_step(script, &step)[0] || step.count == 0) {
+    if (script_read_simple_command(script, &step)[0] || step.count == 0) {
         return false;
     }
     for (uint32_t i = 1; i < step.count; i++) {
@@ -144,7 +148,7 @@ bool script_is_leader_check(const char *script)
     return asks && strcmp(slash ? slash + 1 : step.words[0], "raftctl") == 0;
 }
 
-static bool names_arguments(const char *script, const char *end)
+static bool uses_positional_parameters(const char *script, const char *end)
 {
     for (const char *at = strchr(script, '$'); at && at < end; at = strchr(at + 1, '$')) {
         const char name = at[1 + (at[1] == '{')];
@@ -162,7 +166,7 @@ bool script_put_command(const char *script, bool has_arguments, struct buf *out)
 
     while (script_next_word(w.end, &w)) {
     }
-    const bool appends = has_arguments && w.start && !names_arguments(script, w.end);
+    const bool appends = has_arguments && w.start && !uses_positional_parameters(script, w.end);
     buf_printf(out, "%.*s%s", (int)(w.end - script), script, appends ? " \"$@\"" : "");
     buf_done(&w.value);
     return appends;

@@ -29,7 +29,7 @@ static void run_shell(const char *options, const char *script, const char *argum
                                      .program = "/bin/sh",
                                      .environment = (char *[]){NULL},
                                      .input = script,
-                                     .text = &text};
+                                     .captured_output = &text};
 
     runner_run(&shell, &task);
     (void)snprintf(answer, ANSWER_SIZE, "%s", buf_str(&text));
@@ -37,7 +37,7 @@ static void run_shell(const char *options, const char *script, const char *argum
     answer[strcspn(answer, "\n")] = 0;
 }
 
-bool script_shell_redirects_both(void)
+bool script_shell_has_amp_redirect(void)
 {
     char answer[ANSWER_SIZE];
 
@@ -105,7 +105,8 @@ static void check_program(const char *name, const struct script_use *use, struct
     } else if (!S_ISREG(st.st_mode)) {
         buf_printf(out, "%s is not a regular file. Name a program", name);
     } else if (!(st.st_mode & (S_IXUSR | S_IXGRP | S_IXOTH))) {
-        buf_printf(out, "%s is not executable. Run: chmod +x %s", name, shell_path(name).text);
+        buf_printf(out, "%s is not executable. Run: chmod +x %s", name,
+                   shell_quote_path(name).text);
     } else if (spawn_find_program(file) && (geteuid() == 0 || !use->is_for_systemd)) {
         buf_printf(out,
                    "this user may not execute %s. Check its permissions, and its mount for noexec",
@@ -121,7 +122,7 @@ static bool is_program_name(struct script_word *w)
 {
     const char *name = buf_str(&w->value);
 
-    return !w->is_operator && !w->is_expanded && !strchr(name, '=') &&
+    return !w->is_operator && !w->needs_shell_expansion && !strchr(name, '=') &&
            w->end[strspn(w->end, " \t")] != '(' && *w->end != '>' && *w->end != '<' &&
            !is_builtin_or_keyword(name);
 }
@@ -151,7 +152,7 @@ static void check_commands(const char *script, const struct script_use *use, str
     buf_done(&w.value);
 }
 
-void script_warning(const char *script, const struct script_use *use, struct buf *out)
+void script_append_first_warning(const char *script, const struct script_use *use, struct buf *out)
 {
     struct buf command = BUF_INIT;
     char error[ANSWER_SIZE];

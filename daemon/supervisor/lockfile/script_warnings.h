@@ -15,8 +15,8 @@ struct script_use {
 
 /* Checks the script's syntax and its programs, and appends the first warning to `out`, if there is
  * one. */
-void script_warning(const char *script, const struct script_use *use, struct buf *out);
+void script_append_first_warning(const char *script, const struct script_use *use, struct buf *out);
 /* Returns true if /bin/sh has the operator &> of bash, which dash lacks. */
-bool script_shell_redirects_both(void);
+bool script_shell_has_amp_redirect(void);
 
 #endif

@@ -35,18 +35,20 @@ struct check_result {
 
 struct checker {
     struct checker_task task;
-    char *line; /* the command line for the shell */
+    char *shell_command; /* the command line for the shell */
     struct check_plan plan;
-    int children;     /* a signalfd for SIGCHLD */
-    bool has_message; /* raftctl has sent a pid since the last check began: see enum checker_mode */
-    uint64_t move_began;          /* as in a report */
-    bool has_printed_failure;     /* a line on stderr says that the check does not pass */
-    struct check_result reported; /* the last result that a standby's checker has reported */
-    struct retry report_again;    /* when a different reason may be reported next */
-    struct family family;
+    int sigchld_fd; /* a signalfd for SIGCHLD */
+    bool
+        has_raftctl_request; /* raftctl has sent a pid since the last check began: see enum checker_mode */
+    uint64_t move_check_started_at; /* as in a report */
+    bool has_printed_failure;       /* a line on stderr says that the check does not pass */
+    struct check_result
+        last_reported_result;    /* the last result that a standby's checker has reported */
+    struct retry report_backoff; /* when a different reason may be reported next */
+    struct family descendants;
     struct runner shell;
-    struct leftovers named;               /* the processes that the last warnings have named */
-    uint64_t remind_at[LEFTOVER_CLASSES]; /* when to warn of the same process again */
+    struct leftovers warned_leftovers;        /* the processes that the last warnings have named */
+    uint64_t warn_again_at[LEFTOVER_CLASSES]; /* when to warn of the same process again */
 };
 
 /* ---- One check ---- */
@@ -64,14 +66,14 @@ static void warn_of_leftovers(struct checker *c, const struct leftovers *found)
 
     for (int i = 0; i < LEFTOVER_CLASSES; i++) {
         const char *name = found->names[i].text;
-        const bool is_new = strcmp(name, c->named.names[i].text) != 0;
+        const bool is_new = strcmp(name, c->warned_leftovers.names[i].text) != 0;
 
-        if (name[0] && (is_new || mono_now_ms() >= c->remind_at[i])) {
-            ctl_warn(c->task.name, "%s has started %s, %s",
+        if (name[0] && (is_new || mono_now_ms() >= c->warn_again_at[i])) {
+            ctl_warn(c->task.command_name, "%s has started %s, %s",
                      c->task.mode == CHECKER_OF_READINESS ? "--ready" : "the check", name,
                      explanations[i]);
-            c->named.names[i] = found->names[i];
-            c->remind_at[i] = ctl_deadline(REMIND_MS);
+            c->warned_leftovers.names[i] = found->names[i];
+            c->warn_again_at[i] = ctl_deadline_in(REMIND_MS);
         }
     }
 }
@@ -82,15 +84,15 @@ static void finish_check(struct checker *c)
 {
     struct runner *shell = &c->shell;
     const struct leftovers found =
-        leftovers_classify(&c->family, shell->pid, shell->has_ended, c->task.keeps_daemons);
+        leftovers_classify(&c->descendants, shell->pid, shell->has_ended, c->task.keeps_daemons);
     const bool keeps = found.names[LEFTOVER_KEPT].text[0];
     const int output = keeps ? fcntl(shell->pipes[RUNNER_OUT], F_DUPFD_CLOEXEC, 0) : -1;
 
-    shell->task.spares_group = keeps;
+    shell->task.keeps_process_group = keeps;
     runner_finish(shell);
     warn_of_leftovers(c, &found);
     if (output >= 0) {
-        leftovers_drain(&c->family, c->task.how, output);
+        leftovers_discard_output(&c->descendants, c->task.spawn_settings, output);
         (void)close(output);
     }
 }
@@ -99,8 +101,8 @@ static void reap(struct checker *c)
 {
     struct signalfd_siginfo ignored;
 
-    if (read(c->children, &ignored, sizeof ignored) > 0) {
-        leftovers_reap(&c->family, c->shell.runs ? c->shell.pid : 0);
+    if (read(c->sigchld_fd, &ignored, sizeof ignored) > 0) {
+        leftovers_reap(&c->descendants, c->shell.is_running ? c->shell.pid : 0);
     }
 }
 
@@ -109,29 +111,31 @@ static void reap(struct checker *c)
 static bool wait_for_event(struct checker *c, mono_ms until)
 {
     struct pollfd p[] = {{.fd = SUBPROCESS_SOCKET, .events = POLLIN},
-                         {.fd = c->children, .events = POLLIN}};
+                         {.fd = c->sigchld_fd, .events = POLLIN}};
     pid_t program;
 
     runner_wait(&c->shell, p, sizeof p / sizeof p[0], until);
     reap(c);
-    c->has_message |= p[0].revents != 0;
+    c->has_raftctl_request |= p[0].revents != 0;
     return !p[0].revents || (recv(SUBPROCESS_SOCKET, &program, sizeof program, 0) > 0 && program);
 }
 
-static struct cause cause_of(const struct runner *shell)
+static struct cause cause_of_check_failure(const struct runner *shell)
 {
-    const struct runner_end *end = &shell->end;
-    struct cause cause = {.code = CAUSE_CHECK_EXIT, .value = (uint32_t)end->status};
+    const struct runner_result *end = &shell->result;
+    struct cause cause = {.code = CAUSE_CHECK_EXIT, .status_or_timeout = (uint32_t)end->status};
 
-    if (end->is_late) {
-        cause =
-            (struct cause){.code = CAUSE_CHECK_TIMEOUT, .value = (uint32_t)shell->task.limit_ms};
+    if (end->has_timed_out) {
+        cause = (struct cause){.code = CAUSE_CHECK_TIMEOUT,
+                               .status_or_timeout = (uint32_t)shell->task.limit_ms};
     } else if (end->error) {
         cause = (struct cause){.code = CAUSE_CHECK_NOT_RUN};
     } else if (end->signal) {
-        cause = (struct cause){.code = CAUSE_CHECK_SIGNAL, .value = (uint32_t)end->signal};
+        cause =
+            (struct cause){.code = CAUSE_CHECK_SIGNAL, .status_or_timeout = (uint32_t)end->signal};
     }
-    cause_copy_text(cause.output, sizeof cause.output, last_line_text(runner_last_line(shell)));
+    cause_copy_printable_text(cause.last_output_line, sizeof cause.last_output_line,
+                              last_line_text(runner_last_line(shell)));
     return cause;
 }
 
@@ -140,10 +144,11 @@ static struct cause cause_of(const struct runner *shell)
 static bool run_check(struct checker *c, struct check_result *out)
 {
     const mono_ms now = mono_now_ms();
-    const struct runner_task task = {.argv = (const char *[]){"/bin/sh", "-c", c->line, NULL},
-                                     .blocked = c->task.how->mask,
-                                     .limit_ms = check_plan_run(&c->plan, now) - now,
-                                     .family = &c->family};
+    const struct runner_task task = {.argv =
+                                         (const char *[]){"/bin/sh", "-c", c->shell_command, NULL},
+                                     .blocked_signals = c->task.spawn_settings->signal_mask,
+                                     .limit_ms = check_plan_begin_check(&c->plan, now) - now,
+                                     .descendants_to_kill = &c->descendants};
     struct buf why = BUF_INIT;
     bool goes_on = true;
 
@@ -153,8 +158,8 @@ static bool run_check(struct checker *c, struct check_result *out)
     }
     finish_check(c);
     runner_describe(&c->shell, &why);
-    out->status = c->shell.end.status;
-    out->cause = cause_of(&c->shell);
+    out->status = c->shell.result.status;
+    out->cause = cause_of_check_failure(&c->shell);
     (void)snprintf(out->why, sizeof out->why, "%s", buf_str(&why));
     buf_done(&why);
     return goes_on;
@@ -162,12 +167,12 @@ static bool run_check(struct checker *c, struct check_result *out)
 
 /* ---- Reports and messages ---- */
 
-static void report(const struct checker_report *r)
+static void send_checker_report(const struct checker_report *r)
 {
     (void)send(SUBPROCESS_SOCKET, r, sizeof *r, MSG_NOSIGNAL);
 }
 
-static bool cannot_run(const struct check_result *o)
+static bool is_command_unrunnable(const struct check_result *o)
 {
     return o->status == SPAWN_NOT_FOUND || o->status == SPAWN_NOT_RUNNABLE;
 }
@@ -175,7 +180,7 @@ static bool cannot_run(const struct check_result *o)
 static void report_failure(const struct checker *c, const struct check_result *o)
 {
     struct checker_report r = {.result = CHECKER_FAILED,
-                               .began = c->plan.last_at,
+                               .check_started_at = c->plan.last_check_at,
                                .cause = o->cause,
                                .failing_ms = check_plan_failing_ms(&c->plan, mono_now_ms())};
     char count[48] = "", start[80] = "";
@@ -185,12 +190,12 @@ static void report_failure(const struct checker *c, const struct check_result *o
     }
     if (!c->plan.has_passed) {
         (void)snprintf(start, sizeof start, ", and never passed in %s%s",
-                       human_duration_text(mono_now_ms() - c->plan.began).text,
-                       cannot_run(o) ? "" : " (see --check-start)");
+                       human_duration_text(mono_now_ms() - c->plan.program_started_at).text,
+                       is_command_unrunnable(o) ? "" : " (see --check-start)");
     }
     (void)snprintf(r.why, sizeof r.why, "the check %s%s%s: %s",
-                   cannot_run(o) ? "could not be run" : "failed", count, start, o->why);
-    report(&r);
+                   is_command_unrunnable(o) ? "could not be run" : "failed", count, start, o->why);
+    send_checker_report(&r);
 }
 
 static void print_progress(struct checker *c, enum check_plan_status status,
@@ -199,17 +204,17 @@ static void print_progress(struct checker *c, enum check_plan_status status,
     const struct checker_task *t = &c->task;
     bool is_first = status == CHECK_STILL_STARTING && !c->has_printed_failure;
 
-    if (status == CHECK_SUSPECT && (!t->follows_leader || cannot_run(o))) {
-        ctl_warn(t->name, "the check failed (%" PRIu64 " of %" PRIu64 "): %s", c->plan.failures,
-                 t->rules.failures, o->why);
-    } else if (is_first && cannot_run(o)) {
-        ctl_warn(t->name, "the check cannot be run: %s. Correct --check, or install its program",
-                 o->why);
-    } else if (is_first && mono_now_ms() >= c->plan.began + SLOW_MS) {
-        ctl_note(t->ctl, "raftctl: %s: waiting up to %s until the check passes: %s", t->name,
-                 human_duration_text(t->rules.start_ms).text, o->why);
+    if (status == CHECK_SUSPECT && (!t->follows_leader || is_command_unrunnable(o))) {
+        ctl_warn(t->command_name, "the check failed (%" PRIu64 " of %" PRIu64 "): %s",
+                 c->plan.failures, t->rules.failure_threshold, o->why);
+    } else if (is_first && is_command_unrunnable(o)) {
+        ctl_warn(t->command_name,
+                 "the check cannot be run: %s. Correct --check, or install its program", o->why);
+    } else if (is_first && mono_now_ms() >= c->plan.program_started_at + SLOW_MS) {
+        ctl_note(t->ctl, "raftctl: %s: waiting up to %s until the check passes: %s",
+                 t->command_name, human_duration_text(t->rules.start_period_ms).text, o->why);
     } else if (status == CHECK_GOOD && c->has_printed_failure) {
-        ctl_note(t->ctl, "raftctl: %s: the check passes", t->name);
+        ctl_note(t->ctl, "raftctl: %s: the check passes", t->command_name);
     } else {
         return;
     }
@@ -218,64 +223,64 @@ static void print_progress(struct checker *c, enum check_plan_status status,
 
 /* ---- The process ---- */
 
-static bool is_move_waiting(const struct checker *c)
+static bool is_move_check_requested(const struct checker *c)
 {
-    return c->has_message && c->task.mode != CHECKER_OF_HOLDER;
+    return c->has_raftctl_request && c->task.mode != CHECKER_OF_HOLDER;
 }
 
-static bool wait_for_next(struct checker *c)
+static bool wait_for_next_check(struct checker *c)
 {
     uint64_t at = check_plan_next_at(&c->plan);
     bool goes_on;
 
     do {
-        goes_on = wait_for_event(c, is_move_waiting(c) ? 0 : at);
-    } while (goes_on && !is_move_waiting(c) && mono_now_ms() < at);
+        goes_on = wait_for_event(c, is_move_check_requested(c) ? 0 : at);
+    } while (goes_on && !is_move_check_requested(c) && mono_now_ms() < at);
     return goes_on;
 }
 
 static void report_result(const struct checker *c, const struct check_result *o, bool is_first)
 {
     struct checker_report r = {.result = o->status ? CHECKER_NOT_PASSED : CHECKER_PASSED,
-                               .began = c->plan.last_at,
+                               .check_started_at = c->plan.last_check_at,
                                .is_first = is_first,
                                .cause = o->cause,
-                               .move_began = c->move_began};
+                               .move_check_started_at = c->move_check_started_at};
 
     (void)snprintf(r.why, sizeof r.why, "%s fails: %s",
                    c->task.mode == CHECKER_OF_READINESS ? "--ready" : "the check", o->why);
-    report(&r);
+    send_checker_report(&r);
 }
 
 /* Lets the checks continue after the holder has failed, because it may keep its lock. There is no
  * new start period. */
-static void go_on_after_failure(struct checker *c)
+static void continue_after_failure(struct checker *c)
 {
     c->plan.has_passed = false;
-    c->plan.rules.start_ms = 0;
+    c->plan.rules.start_period_ms = 0;
     c->has_printed_failure = true;
 }
 
 /* Runs a holder's checks until they fail or raftctl cancels them. A restart of the program gets a
  * new start period only if the check has passed since the previous start. */
-static void check_holder(struct checker *c)
+static void run_holder_checks(struct checker *c)
 {
     struct check_result o;
 
-    while (wait_for_next(c) && run_check(c, &o)) {
-        if (c->has_message && c->plan.has_passed) {
+    while (wait_for_next_check(c) && run_check(c, &o)) {
+        if (c->has_raftctl_request && c->plan.has_passed) {
             check_plan_init(&c->plan, &c->task.rules, mono_now_ms());
         }
-        c->has_message = false;
+        c->has_raftctl_request = false;
         const bool had_passed = c->plan.has_passed;
         const enum check_plan_status status = check_plan_record_result(&c->plan, o.status == 0);
 
-        if (status == CHECK_FAILED && c->plan.failures == c->plan.rules.failures) {
+        if (status == CHECK_FAILED && c->plan.failures == c->plan.rules.failure_threshold) {
             report_failure(c, &o);
             if (!c->task.keeps_daemons) {
                 return;
             }
-            go_on_after_failure(c);
+            continue_after_failure(c);
         } else if (!had_passed) {
             report_result(c, &o, false);
         }
@@ -290,9 +295,9 @@ static bool run_standby_check(struct checker *c, struct check_result *out)
     static const char name[] = "RAFTD_PLANNED_MOVE";
 
     /* NOLINTNEXTLINE(concurrency-mt-unsafe): one thread */
-    (void)(c->has_message ? setenv(name, "1", 1) : unsetenv(name));
-    c->move_began = c->has_message ? mono_now_ms() : c->move_began;
-    c->has_message = false;
+    (void)(c->has_raftctl_request ? setenv(name, "1", 1) : unsetenv(name));
+    c->move_check_started_at = c->has_raftctl_request ? mono_now_ms() : c->move_check_started_at;
+    c->has_raftctl_request = false;
     return run_check(c, out);
 }
 
@@ -303,26 +308,26 @@ static bool has_new_reason(struct checker *c, const struct check_result *o)
 {
     const mono_ms now = mono_now_ms();
 
-    if (c->task.mode != CHECKER_OF_READINESS || !o->status || !c->reported.status) {
-        c->report_again = (struct retry){0};
+    if (c->task.mode != CHECKER_OF_READINESS || !o->status || !c->last_reported_result.status) {
+        c->report_backoff = (struct retry){0};
         return false;
     }
-    if (now < c->report_again.at || strcmp(o->why, c->reported.why) == 0) {
+    if (now < c->report_backoff.at || strcmp(o->why, c->last_reported_result.why) == 0) {
         return false;
     }
-    (void)retry_later(&c->report_again, now, REPORT_AGAIN_MS_MIN, REPORT_AGAIN_MS_MAX);
+    (void)retry_later(&c->report_backoff, now, REPORT_AGAIN_MS_MIN, REPORT_AGAIN_MS_MAX);
     return true;
 }
 
 /* Runs a standby's checks until raftctl cancels them, and reports changes. A failed check is soon
  * repeated, as during a start, because it may fail only because the lock is moving. */
-static void check_standby(struct checker *c)
+static void run_standby_checks(struct checker *c)
 {
     struct check_result o;
 
-    c->task.rules.start_ms = c->task.mode == CHECKER_OF_STANDBY ? UINT64_MAX : 0;
-    for (uint64_t runs = 0; !runs || wait_for_next(c); runs++) {
-        const bool is_for_move = c->has_message;
+    c->task.rules.start_period_ms = c->task.mode == CHECKER_OF_STANDBY ? UINT64_MAX : 0;
+    for (uint64_t runs = 0; !runs || wait_for_next_check(c); runs++) {
+        const bool is_for_move = c->has_raftctl_request;
 
         if (!run_standby_check(c, &o)) {
             return;
@@ -330,30 +335,30 @@ static void check_standby(struct checker *c)
         if (has_new_reason(c, &o) || runs < 2 || is_for_move ||
             c->plan.has_passed != (o.status == 0)) {
             report_result(c, &o, runs == 0);
-            c->reported = o;
-            check_plan_init(&c->plan, &c->task.rules, c->plan.last_at);
+            c->last_reported_result = o;
+            check_plan_init(&c->plan, &c->task.rules, c->plan.last_check_at);
             c->plan.has_passed = o.status == 0;
         }
     }
 }
 
-static void forget_plan(struct checker *c)
+static void clear_inherited_progress(struct checker *c)
 {
-    c->task.began = 0;
+    c->task.start_period_began_at = 0;
     c->task.has_passed = false;
 }
 
 static void await_message(struct checker *c)
 {
     struct pollfd p[] = {{.fd = SUBPROCESS_SOCKET, .events = POLLIN},
-                         {.fd = c->children, .events = POLLIN}};
+                         {.fd = c->sigchld_fd, .events = POLLIN}};
 
     while (poll(p, sizeof p / sizeof p[0], -1) > 0 && !p[0].revents) {
         reap(c);
     }
 }
 
-static bool await_program(struct checker *c)
+static bool await_program_pid(struct checker *c)
 {
     char text[16];
     pid_t pid = 0;
@@ -364,7 +369,7 @@ static bool await_program(struct checker *c)
             return false;
         }
         if (!pid) {
-            forget_plan(c);
+            clear_inherited_progress(c);
         }
     }
     (void)snprintf(text, sizeof text, "%d", pid);
@@ -389,24 +394,25 @@ void checker_run(void *task)
     sigset_t child;
 
     c.task = *(const struct checker_task *)task;
-    c.line = mem_strdup(line_for_shell(c.task.script));
-    spawn_set_title(c.task.how, "exec-check");
+    c.shell_command = mem_strdup(line_for_shell(c.task.script));
+    spawn_set_title(c.task.spawn_settings, "exec-check");
     (void)sigemptyset(&child);
     (void)sigaddset(&child, SIGCHLD);
-    c.children = signalfd(-1, &child, SFD_CLOEXEC | SFD_NONBLOCK);
-    if (c.children < 0 || family_open(&c.family) != 0) {
+    c.sigchld_fd = signalfd(-1, &child, SFD_CLOEXEC | SFD_NONBLOCK);
+    if (c.sigchld_fd < 0 || family_open(&c.descendants) != 0) {
         return;
     }
     if (c.task.mode != CHECKER_OF_HOLDER) {
         check_plan_init(&c.plan, &c.task.rules, mono_now_ms());
-        check_standby(&c);
+        run_standby_checks(&c);
         return;
     }
-    while (await_program(&c)) {
+    while (await_program_pid(&c)) {
         check_plan_init(&c.plan, &c.task.rules, mono_now_ms());
-        c.plan.began = c.task.began ? c.task.began : c.plan.began;
+        c.plan.program_started_at =
+            c.task.start_period_began_at ? c.task.start_period_began_at : c.plan.program_started_at;
         c.plan.has_passed = c.task.has_passed;
-        check_holder(&c);
-        forget_plan(&c);
+        run_holder_checks(&c);
+        clear_inherited_progress(&c);
     }
 }

@@ -27,12 +27,13 @@ enum checker_mode {
 
 struct checker_task { /* all borrowed */
     const struct ctl *ctl;
-    const struct spawn *how;
-    const char *name; /* the name of raftctl's command */
+    const struct spawn *spawn_settings;
+    const char *command_name; /* the name of raftctl's command */
     const char *script;
     enum checker_mode mode;
     struct check_rules rules;
-    uint64_t began; /* this and `has_passed` continue the plan of an earlier checker; or 0 */
+    uint64_t
+        start_period_began_at; /* this and `has_passed` continue the plan of an earlier checker; or 0 */
     bool has_passed;
     bool keeps_daemons;  /* daemons of a check may stay, because the lock guards no process */
     bool follows_leader; /* the script asks whether this member leads, so a "no" is no fault */
@@ -42,12 +43,12 @@ enum checker_result { CHECKER_PASSED, CHECKER_NOT_PASSED, CHECKER_FAILED };
 
 struct checker_report {
     enum checker_result result;
-    uint64_t began;      /* when the check started */
-    uint64_t move_began; /* when the last check for a planned move started; or 0 */
-    bool is_first;       /* the first result of a standby's checker */
-    char why[512];       /* why the check has not passed, as part of a sentence */
-    struct cause cause;  /* the same reason, for raftd */
-    uint32_t failing_ms; /* only with CHECKER_FAILED */
+    uint64_t check_started_at;      /* when the check started */
+    uint64_t move_check_started_at; /* when the last check for a planned move started; or 0 */
+    bool is_first;                  /* the first result of a standby's checker */
+    char why[512];                  /* why the check has not passed, as part of a sentence */
+    struct cause cause;             /* the same reason, for raftd */
+    uint32_t failing_ms;            /* only with CHECKER_FAILED */
 };
 
 void checker_run(void *task); /* for subprocess_start() */

@@ -16,21 +16,21 @@
 
 int family_open(struct family *f)
 {
-    f->count = f->spared_count = 0;
+    f->count = f->ignored_count = 0;
     if (prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) != 0) {
         return -errno;
     }
     /* Opened in advance, because no descriptor may be left when it is needed. */
-    f->fd = open(FAMILY_LIST, O_RDONLY | O_CLOEXEC);
-    return f->fd < 0 ? -errno : 0;
+    f->children_file_fd = open(FAMILY_LIST, O_RDONLY | O_CLOEXEC);
+    return f->children_file_fd < 0 ? -errno : 0;
 }
 
 void family_close(struct family *f)
 {
-    (void)close(f->fd);
+    (void)close(f->children_file_fd);
 }
 
-static bool is_among(const pid_t *pids, uint32_t count, pid_t pid)
+static bool contains_pid(const pid_t *pids, uint32_t count, pid_t pid)
 {
     for (uint32_t i = 0; i < count; i++) {
         if (pids[i] == pid) {
@@ -40,13 +40,13 @@ static bool is_among(const pid_t *pids, uint32_t count, pid_t pid)
     return false;
 }
 
-static void add(struct family *f, pid_t pid)
+static void add_pid(struct family *f, pid_t pid)
 {
-    if (is_among(f->spared, f->spared_count, pid)) {
+    if (contains_pid(f->ignored_pids, f->ignored_count, pid)) {
         return;
     }
     if (f->count == FAMILY_MAX) {
-        f->more = true;
+        f->has_overflowed = true;
         return;
     }
     f->pids[f->count++] = pid;
@@ -54,7 +54,7 @@ static void add(struct family *f, pid_t pid)
 
 /* Adds the pids that it reads from `fd`, a "children" file of /proc, in which a blank follows each
  * number. */
-static void add_listed(struct family *f, int fd)
+static void add_pids_from_file(struct family *f, int fd)
 {
     char text[4096];
     pid_t pid = 0;
@@ -65,7 +65,7 @@ static void add_listed(struct family *f, int fd)
             if (text[i] >= '0' && text[i] <= '9') {
                 pid = pid * 10 + (text[i] - '0');
             } else if (pid) {
-                add(f, pid);
+                add_pid(f, pid);
                 pid = 0;
             }
         }
@@ -77,16 +77,16 @@ static void add_listed(struct family *f, int fd)
 static void list_children(struct family *f)
 {
     f->count = 0;
-    f->more = false;
-    (void)lseek(f->fd, 0, SEEK_SET);
-    add_listed(f, f->fd);
+    f->has_overflowed = false;
+    (void)lseek(f->children_file_fd, 0, SEEK_SET);
+    add_pids_from_file(f, f->children_file_fd);
 }
 
-void family_spare(struct family *f)
+void family_ignore_children(struct family *f)
 {
     list_children(f);
-    memcpy(f->spared, f->pids, f->count * sizeof f->pids[0]);
-    f->spared_count = f->count;
+    memcpy(f->ignored_pids, f->pids, f->count * sizeof f->pids[0]);
+    f->ignored_count = f->count;
 }
 
 /* ---- Descendants. `process` is a directory of /proc, which stays bound to its process ---- */
@@ -105,7 +105,7 @@ static void add_children(struct family *f, int process)
             (void)snprintf(path, sizeof path, "%s/children", entry->d_name);
             int list = path[0] == '.' ? -1 : openat(threads, path, O_RDONLY | O_CLOEXEC);
             if (list >= 0) {
-                add_listed(f, list);
+                add_pids_from_file(f, list);
                 (void)close(list);
             }
             at += entry->d_reclen;
@@ -122,7 +122,7 @@ struct process_facts {
 
 /* Returns the name, parent and zombie state of a process from its file "stat". The line is "PID
  * (NAME) STATE PARENT ...", and NAME may contain anything. */
-static struct process_facts facts_of(int process)
+static struct process_facts read_process_stat(int process)
 {
     struct process_facts facts = {.name = "a process"};
     char line[128] = "";
@@ -150,8 +150,8 @@ static int open_descendant(const struct family *f, uint32_t i)
 
     (void)snprintf(path, sizeof path, "/proc/%d", f->pids[i]);
     int process = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    pid_t parent = facts_of(process).parent;
-    if (parent != getpid() && !is_among(f->pids, i, parent)) {
+    pid_t parent = read_process_stat(process).parent;
+    if (parent != getpid() && !contains_pid(f->pids, i, parent)) {
         (void)close(process);
         return -1;
     }
@@ -215,7 +215,7 @@ struct family_names family_names(struct family *f, pid_t session, pid_t except)
     const uint32_t children = f->count;
     for (uint32_t i = 0; i < f->count; i++) {
         const int process = open_descendant(f, i);
-        const struct process_facts facts = facts_of(process);
+        const struct process_facts facts = read_process_stat(process);
         const bool exists = i < children || (process >= 0 && !facts.is_zombie);
 
         if (exists && f->pids[i] != except && (!session || getsid(f->pids[i]) == session)) {
@@ -251,7 +251,7 @@ static bool read_cgroup(int directory, const char *file, const char *prefix, cha
     return (size_t)snprintf(path, size, "%.*s", (int)strcspn(line, "\n"), line) < size;
 }
 
-bool family_cgroup(char *path, size_t size)
+bool family_read_own_cgroup(char *path, size_t size)
 {
     return read_cgroup(AT_FDCWD, "/proc/self/cgroup", UNIFIED, path, size) &&
            strcmp(path, "/") != 0;
@@ -292,7 +292,7 @@ bool family_has_cpu_quota(void)
     return false;
 }
 
-static bool is_below(const char *path, const char *cgroup)
+static bool is_within_cgroup(const char *path, const char *cgroup)
 {
     size_t size = strlen(cgroup);
 
@@ -304,21 +304,21 @@ static bool is_below(const char *path, const char *cgroup)
 bool family_is_in_cgroup(struct family *f, const char *cgroup)
 {
     char path[PATH_MAX];
-    bool is_within = family_cgroup(path, sizeof path) && is_below(path, cgroup);
+    bool is_within = family_read_own_cgroup(path, sizeof path) && is_within_cgroup(path, cgroup);
 
     list_children(f);
     for (uint32_t i = 0; is_within && i < f->count; i++) {
         int process = open_descendant(f, i);
 
         if (read_cgroup(process, "cgroup", UNIFIED, path, sizeof path)) {
-            is_within = is_below(path, cgroup);
+            is_within = is_within_cgroup(path, cgroup);
             add_children(f, process);
         } else {
             is_within = kill(f->pids[i], 0) != 0 && errno == ESRCH;
         }
         (void)close(process);
     }
-    return is_within && !f->more;
+    return is_within && !f->has_overflowed;
 }
 
 /* ---- Reaping ---- */
@@ -340,7 +340,7 @@ uint32_t family_reap(struct family *f, pid_t kept)
             }
         }
     } while (has_reaped);
-    return left + f->more;
+    return left + f->has_overflowed;
 }
 
 bool family_has_ancestor(pid_t pid)
@@ -352,7 +352,7 @@ bool family_has_ancestor(pid_t pid)
         (void)snprintf(path, sizeof path, "/proc/%d", at);
         const int process = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
-        at = facts_of(process).parent;
+        at = read_process_stat(process).parent;
         (void)close(process);
     }
     return at > 0;

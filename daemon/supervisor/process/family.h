@@ -18,12 +18,12 @@
 enum { FAMILY_MAX = 4096 }; /* processes that are handled at a time */
 
 struct family {
-    int fd;
+    int children_file_fd;
     pid_t pids[FAMILY_MAX];
     uint32_t count;
-    bool more; /* there are more than FAMILY_MAX */
-    pid_t spared[FAMILY_MAX];
-    uint32_t spared_count;
+    bool has_overflowed; /* there are more than FAMILY_MAX */
+    pid_t ignored_pids[FAMILY_MAX];
+    uint32_t ignored_count;
 };
 
 /* Makes this process the subreaper of all its descendants. Returns 0, or -errno: -ENOENT if /proc
@@ -32,7 +32,7 @@ int family_open(struct family *f);
 void family_close(struct family *f);
 
 /* Makes the other family functions ignore the children that exist now. */
-void family_spare(struct family *f);
+void family_ignore_children(struct family *f);
 
 /* Signals all descendants except those in the process group `except` (0 for no exception). A
  * process that is forked meanwhile may be missed. */
@@ -51,7 +51,7 @@ struct family_names family_names(struct family *f, pid_t session, pid_t except);
 
 /* Writes the path of this process's control group (cgroup2) to `path`. Returns false if it is
  * unknown, or is the root group, which never ends. */
-bool family_cgroup(char *path, size_t size);
+bool family_read_own_cgroup(char *path, size_t size);
 /* Returns true if the control group of this process, or a visible one above it, has a CPU quota. */
 bool family_has_cpu_quota(void);
 /* Returns true if this process and all its descendants are known to be in `cgroup` or below it. */

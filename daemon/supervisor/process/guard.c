@@ -38,8 +38,8 @@ enum guard_command_kind {
 
 struct guard_command {
     enum guard_command_kind kind;
-    int number;
-    bool to_group;
+    int signal_number;
+    bool was_sent_to_group;
     struct guard_times times;
     uint64_t grace_ms;
 };
@@ -61,18 +61,19 @@ void guard_set_grace(const struct guard *g, uint64_t grace_ms)
     send_command(g, &(struct guard_command){.kind = GUARD_COMMAND_GRACE, .grace_ms = grace_ms});
 }
 
-void guard_stop(const struct guard *g)
+void guard_stop_program(const struct guard *g)
 {
     send_command(g, &(struct guard_command){.kind = GUARD_COMMAND_STOP});
 }
 
 void guard_signal(const struct guard *g, int number, bool to_group)
 {
-    send_command(g, &(struct guard_command){
-                        .kind = GUARD_COMMAND_SIGNAL, .number = number, .to_group = to_group});
+    send_command(g, &(struct guard_command){.kind = GUARD_COMMAND_SIGNAL,
+                                            .signal_number = number,
+                                            .was_sent_to_group = to_group});
 }
 
-int guard_next(const struct guard *g, struct guard_report *out)
+int guard_next_report(const struct guard *g, struct guard_report *out)
 {
     ssize_t n;
 
@@ -86,7 +87,7 @@ int guard_next(const struct guard *g, struct guard_report *out)
     return n < 0 && errno == EAGAIN ? 0 : -EPIPE;
 }
 
-void guard_end(struct guard *g)
+void guard_kill_guardian(struct guard *g)
 {
     if (g->pid) {
         (void)kill(g->pid, SIGKILL); /* before close(), which it would take for raftctl's death */
@@ -100,29 +101,29 @@ void guard_end(struct guard *g)
 /* ---- The guardian ---- */
 
 struct guardian {
-    int socket;          /* the socket to raftctl */
-    int timer;           /* a timerfd */
-    int children;        /* a signalfd for SIGCHLD */
-    int kill_sockets[2]; /* see kill_group_on_exit(); zeros if there is none */
-    pid_t leader;        /* the program's pid, and its process group if it has one */
+    int socket;                  /* the socket to raftctl */
+    int timer;                   /* a timerfd */
+    int sigchld_fd;              /* a signalfd for SIGCHLD */
+    int kill_on_exit_sockets[2]; /* see kill_group_on_exit(); zeros if there is none */
+    pid_t program_pid;           /* the program's pid, and its process group if it has one */
     pid_t raftctls_group;
     int raftctls_nice;
     uint64_t grace_ms;
-    struct guard_times times;
-    uint64_t stopped_at; /* when SIGTERM was sent; 0 if not yet */
-    bool is_orphaned;    /* raftctl has ended */
-    bool killing;        /* SIGKILL was sent */
-    bool ended;          /* the program itself has ended, and is not reaped */
-    int status;          /* its exit status, if it has ended */
-    int signal;          /* the signal that has ended it; 0 if none */
+    struct guard_times deadlines;
+    uint64_t sigterm_sent_at; /* when SIGTERM was sent; 0 if not yet */
+    bool is_orphaned;         /* raftctl has ended */
+    bool has_sent_sigkill;    /* SIGKILL was sent */
+    bool has_program_exited;  /* the program itself has ended, and is not reaped */
+    int status;               /* its exit status, if it has ended */
+    int signal;               /* the signal that has ended it; 0 if none */
     uint64_t ended_at;
-    bool is_job;                 /* as in struct spawn */
-    bool was_asked_to_end;       /* a SIGTERM was forwarded */
-    bool is_finished;            /* GUARD_ENDED was reported */
-    struct family_names awaited; /* as in the last GUARD_WAITING */
+    bool is_job;                             /* as in struct spawn */
+    bool was_asked_to_end;                   /* a SIGTERM was forwarded */
+    bool has_reported_end;                   /* GUARD_ENDED was reported */
+    struct family_names awaited_descendants; /* as in the last GUARD_WAITING */
     bool has_watchdog;
     timer_t watchdog; /* see start_watchdog() */
-    struct family family;
+    struct family descendants;
 };
 
 static void send_report(const struct guardian *g, const struct guard_report *r)
@@ -130,18 +131,18 @@ static void send_report(const struct guardian *g, const struct guard_report *r)
     (void)send(g->socket, r, sizeof *r, MSG_NOSIGNAL | MSG_DONTWAIT);
 }
 
-static void report(const struct guardian *g, enum guard_report_type news, int value)
+static void send_simple_report(const struct guardian *g, enum guard_report_type news, int value)
 {
     send_report(g, &(struct guard_report){.type = news, .value = value});
 }
 
-[[noreturn]] static void give_up(const struct guardian *g, int error)
+[[noreturn]] static void report_failure_and_exit(const struct guardian *g, int error)
 {
-    report(g, GUARD_FAILED, error);
+    send_simple_report(g, GUARD_FAILED, error);
     _exit(1);
 }
 
-static struct itimerspec once_at(uint64_t at)
+static struct itimerspec one_shot_timer_at(uint64_t at)
 {
     return (struct itimerspec){
         .it_value = {.tv_sec = (time_t)(at / 1000), .tv_nsec = (long)(at % 1000) * 1000000 + 1}};
@@ -149,16 +150,18 @@ static struct itimerspec once_at(uint64_t at)
 
 static void set_watchdog(const struct guardian *g)
 {
-    const struct itimerspec t = g->times.die_at ? once_at(g->times.die_at) : (struct itimerspec){0};
+    const struct itimerspec t = g->deadlines.watchdog_kill_at
+                                    ? one_shot_timer_at(g->deadlines.watchdog_kill_at)
+                                    : (struct itimerspec){0};
 
     if (g->has_watchdog) {
         (void)timer_settime(g->watchdog, TIMER_ABSTIME, &t, NULL);
     }
 }
 
-/* Starts a timer that kills the guardian at die_at. SIGKILL also ends a guardian that waits for a
- * page, and its end kills the program (kill_group_on_exit()). This is only a fallback, because a
- * dead guardian cannot kill the processes outside the program's group. */
+/* Starts a timer that kills the guardian at watchdog_kill_at. SIGKILL also ends a guardian that
+ * waits for a page, and its end kills the program (kill_group_on_exit()). This is only a fallback,
+ * because a dead guardian cannot kill the processes outside the program's group. */
 static void start_watchdog(struct guardian *g)
 {
     struct sigevent death = {.sigev_notify = SIGEV_SIGNAL, .sigev_signo = SIGKILL};
@@ -181,40 +184,40 @@ static void terminate(struct guardian *g, uint64_t now)
 {
     static const int signals[] = {SIGTERM, SIGCONT};
 
-    g->stopped_at = now;
-    for (size_t i = 0; g->leader && i < sizeof signals / sizeof signals[0]; i++) {
-        (void)kill(-g->leader, signals[i]);
-        family_signal(&g->family, signals[i], g->leader);
+    g->sigterm_sent_at = now;
+    for (size_t i = 0; g->program_pid && i < sizeof signals / sizeof signals[0]; i++) {
+        (void)kill(-g->program_pid, signals[i]);
+        family_signal(&g->descendants, signals[i], g->program_pid);
     }
 }
 
 static void kill_all(struct guardian *g)
 {
-    (void)kill(-g->leader, SIGKILL);
-    family_signal(&g->family, SIGKILL, 0);
-    if (!g->killing) {
-        g->killing = true;
+    (void)kill(-g->program_pid, SIGKILL);
+    family_signal(&g->descendants, SIGKILL, 0);
+    if (!g->has_sent_sigkill) {
+        g->has_sent_sigkill = true;
         end_watchdog(g);
-        report(g, GUARD_KILLING, 0);
+        send_simple_report(g, GUARD_KILLING, 0);
     }
 }
 
-static uint64_t kill_due(const struct guardian *g)
+static uint64_t sigkill_due_at(const struct guardian *g)
 {
-    uint64_t after_grace = g->stopped_at ? g->stopped_at + g->grace_ms : UINT64_MAX;
+    uint64_t after_grace = g->sigterm_sent_at ? g->sigterm_sent_at + g->grace_ms : UINT64_MAX;
 
     if (g->is_orphaned) {
         return 0;
     }
-    return mono_earlier(after_grace, g->times.kill_at);
+    return mono_earlier(after_grace, g->deadlines.kill_at);
 }
 
 static void signal_group(struct guardian *g, pid_t group, int number)
 {
-    if (group == g->leader) {
+    if (group == g->program_pid) {
         (void)kill(-group, number);
     } else {
-        family_signal_group(&g->family, number, group);
+        family_signal_group(&g->descendants, number, group);
     }
 }
 
@@ -224,25 +227,26 @@ static void signal_group(struct guardian *g, pid_t group, int number)
  * it. */
 static void forward_signal(struct guardian *g, const struct guard_command *o)
 {
-    const struct relay_rule *rule = relay_rule(o->number);
-    pid_t group = getpgid(g->leader);
+    const struct relay_rule *rule = relay_rule(o->signal_number);
+    pid_t group = getpgid(g->program_pid);
 
-    g->was_asked_to_end |= o->number == SIGTERM;
-    if (!relay_consume_pending(o->number) && o->to_group && group == g->raftctls_group) {
+    g->was_asked_to_end |= o->signal_number == SIGTERM;
+    if (!relay_consume_pending(o->signal_number) && o->was_sent_to_group &&
+        group == g->raftctls_group) {
         return;
     }
-    signal_group(g, group, rule->first);
-    if (rule->then) {
-        signal_group(g, group, rule->then);
+    signal_group(g, group, rule->forwarded_signal);
+    if (rule->follow_up_signal) {
+        signal_group(g, group, rule->follow_up_signal);
     }
 }
 
 /* Ends the wait for a job's descendants if the signal asks for an end. A shell starts background
  * processes with SIGINT ignored, so forwarding the signal would not be enough. The job is
  * incomplete then, and its status says so. Returns true if the wait has ended. */
-static bool interrupt_wait(struct guardian *g, int number)
+static bool interrupt_descendant_wait(struct guardian *g, int number)
 {
-    if (!g->ended || g->is_finished || !relay_is_ending(number)) {
+    if (!g->has_program_exited || g->has_reported_end || !relay_is_terminating_signal(number)) {
         return false;
     }
     g->was_asked_to_end = true;
@@ -255,11 +259,11 @@ static void handle_command(struct guardian *g, const struct guard_command *o, ui
 {
     switch (o->kind) {
     case GUARD_COMMAND_RENEW:
-        g->times = o->times;
+        g->deadlines = o->times;
         set_watchdog(g);
         break;
     case GUARD_COMMAND_STOP:
-        if (!g->stopped_at) {
+        if (!g->sigterm_sent_at) {
             terminate(g, now);
         }
         break;
@@ -267,7 +271,7 @@ static void handle_command(struct guardian *g, const struct guard_command *o, ui
         g->grace_ms = o->grace_ms;
         break;
     case GUARD_COMMAND_SIGNAL:
-        if (!interrupt_wait(g, o->number)) {
+        if (!interrupt_descendant_wait(g, o->signal_number)) {
             forward_signal(g, o);
         }
         break;
@@ -296,9 +300,9 @@ static void poll_program(struct guardian *g, uint64_t now)
 {
     siginfo_t i = {0};
 
-    if (!g->ended && waitid(P_PID, (id_t)g->leader, &i, WEXITED | WNOHANG | WNOWAIT) == 0 &&
-        i.si_pid) {
-        g->ended = true;
+    if (!g->has_program_exited &&
+        waitid(P_PID, (id_t)g->program_pid, &i, WEXITED | WNOHANG | WNOWAIT) == 0 && i.si_pid) {
+        g->has_program_exited = true;
         g->status = i.si_code == CLD_EXITED ? i.si_status : 128 + i.si_status;
         g->signal = i.si_code == CLD_EXITED ? 0 : i.si_status;
         g->ended_at = now;
@@ -307,7 +311,7 @@ static void poll_program(struct guardian *g, uint64_t now)
 
 static bool has_exited_by_itself(const struct guardian *g)
 {
-    return g->status == 0 && !g->stopped_at && !g->was_asked_to_end && !g->killing;
+    return g->status == 0 && !g->sigterm_sent_at && !g->was_asked_to_end && !g->has_sent_sigkill;
 }
 
 /* Returns true if the guardian has to wait for descendants of the job, and reports their names.
@@ -316,29 +320,31 @@ static bool awaits_descendants(struct guardian *g, uint64_t now)
 {
     int unread = 0;
 
-    if (!g->is_job || !has_exited_by_itself(g) || !family_reap(&g->family, g->leader)) {
+    if (!g->is_job || !has_exited_by_itself(g) || !family_reap(&g->descendants, g->program_pid)) {
         return false;
     }
-    const struct family_names names = family_names(&g->family, getsid(g->leader), g->leader);
+    const struct family_names names =
+        family_names(&g->descendants, getsid(g->program_pid), g->program_pid);
     (void)ioctl(g->socket, TIOCOUTQ, &unread);
     if (names.text[0] && now >= g->ended_at + SETTLE_MS && !unread &&
-        strcmp(names.text, g->awaited.text) != 0) {
-        g->awaited = names;
-        send_report(g, &(struct guard_report){.type = GUARD_WAITING, .names = names});
+        strcmp(names.text, g->awaited_descendants.text) != 0) {
+        g->awaited_descendants = names;
+        send_report(g, &(struct guard_report){.type = GUARD_WAITING, .process_names = names});
     }
     return names.text[0] != 0;
 }
 
 /* Reports the end of the program, and stops the processes that it has left behind. */
-static void finish(struct guardian *g, uint64_t now)
+static void report_end_and_stop_rest(struct guardian *g, uint64_t now)
 {
-    if (has_exited_by_itself(g) && family_reap(&g->family, g->leader)) {
-        send_report(g, &(struct guard_report){.type = GUARD_LEFTOVERS,
-                                              .names = family_names(&g->family, 0, g->leader)});
+    if (has_exited_by_itself(g) && family_reap(&g->descendants, g->program_pid)) {
+        send_report(g, &(struct guard_report){
+                           .type = GUARD_LEFTOVERS,
+                           .process_names = family_names(&g->descendants, 0, g->program_pid)});
     }
-    g->is_finished = true;
-    report(g, GUARD_ENDED, g->signal);
-    terminate(g, g->stopped_at ? g->stopped_at : now);
+    g->has_reported_end = true;
+    send_simple_report(g, GUARD_ENDED, g->signal);
+    terminate(g, g->sigterm_sent_at ? g->sigterm_sent_at : now);
 }
 
 /* Checks whether the program has ended, and sends the signals that are due. Returns false when no
@@ -346,46 +352,46 @@ static void finish(struct guardian *g, uint64_t now)
 static bool enforce_deadline(struct guardian *g, uint64_t now)
 {
     poll_program(g, now);
-    if (g->ended && !g->is_finished && !awaits_descendants(g, now)) {
-        finish(g, now);
-    } else if (!g->stopped_at && now >= g->times.term_at) {
-        report(g, GUARD_EXPIRED, 0);
+    if (g->has_program_exited && !g->has_reported_end && !awaits_descendants(g, now)) {
+        report_end_and_stop_rest(g, now);
+    } else if (!g->sigterm_sent_at && now >= g->deadlines.term_at) {
+        send_simple_report(g, GUARD_EXPIRED, 0);
         terminate(g, now);
     }
-    if (now >= kill_due(g)) {
+    if (now >= sigkill_due_at(g)) {
         kill_all(g);
     }
-    return family_reap(&g->family, g->leader) > 0 || !g->is_finished;
+    return family_reap(&g->descendants, g->program_pid) > 0 || !g->has_reported_end;
 }
 
 /* Sleeps until `at`, the end of a child, or a command from raftctl. It uses a timerfd, because the
  * timeout of poll() does not count the time in which the machine was suspended. */
 static void sleep_until(struct guardian *g, uint64_t at)
 {
-    const struct itimerspec t = once_at(at);
+    const struct itimerspec t = one_shot_timer_at(at);
     struct pollfd p[] = {{.fd = g->timer, .events = POLLIN},
-                         {.fd = g->children, .events = POLLIN},
+                         {.fd = g->sigchld_fd, .events = POLLIN},
                          {.fd = g->is_orphaned ? -1 : g->socket, .events = POLLIN}};
     struct signalfd_siginfo ignored;
 
     (void)timerfd_settime(g->timer, TFD_TIMER_ABSTIME, &t, NULL);
     (void)poll(p, sizeof p / sizeof p[0], -1);
-    while (read(g->children, &ignored, sizeof ignored) > 0) {
+    while (read(g->sigchld_fd, &ignored, sizeof ignored) > 0) {
     }
 }
 
-static uint64_t next_due(const struct guardian *g)
+static uint64_t next_wakeup_at(const struct guardian *g)
 {
-    if (g->killing) {
+    if (g->has_sent_sigkill) {
         return mono_now_ms() + SWEEP_MS;
     }
-    uint64_t due = kill_due(g);
-    if (g->ended && !g->is_finished) {
+    uint64_t due = sigkill_due_at(g);
+    if (g->has_program_exited && !g->has_reported_end) {
         const uint64_t now = mono_now_ms();
 
         due = mono_earlier(due, now + min_u64(SWEEP_MS + (now - g->ended_at) / 4, POLL_MS_MAX));
     }
-    return !g->stopped_at && g->times.term_at < due ? g->times.term_at : due;
+    return !g->sigterm_sent_at && g->deadlines.term_at < due ? g->deadlines.term_at : due;
 }
 
 /* Sets up the guardian's signals and descriptors, or exits. The guardian gets SIGCONT when raftctl
@@ -401,20 +407,24 @@ static void set_up_guardian(struct guardian *g, pid_t parent)
     (void)sigemptyset(&all);
     (void)sigaddset(&all, SIGCHLD);
     g->raftctls_group = getpgrp();
-    g->children = signalfd(-1, &all, SFD_CLOEXEC | SFD_NONBLOCK);
+    g->sigchld_fd = signalfd(-1, &all, SFD_CLOEXEC | SFD_NONBLOCK);
     g->timer = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK);
-    int code = family_open(&g->family);
-    if (g->children < 0 || g->timer < 0 || code) {
-        give_up(g, code ? -code : errno);
+    int code = family_open(&g->descendants);
+    if (g->sigchld_fd < 0 || g->timer < 0 || code) {
+        report_failure_and_exit(g, code ? -code : errno);
     }
 }
 
 /* Closes the descriptors that the guardian has inherited, so that the readers of the program's
  * pipes see the end of its output. */
-static void close_others(const struct guardian *g)
+static void close_inherited_fds(const struct guardian *g)
 {
-    const int own[] = {g->socket,    g->timer,           g->children,
-                       g->family.fd, g->kill_sockets[0], g->kill_sockets[1]};
+    const int own[] = {g->socket,
+                       g->timer,
+                       g->sigchld_fd,
+                       g->descendants.children_file_fd,
+                       g->kill_on_exit_sockets[0],
+                       g->kill_on_exit_sockets[1]};
     const size_t count = sizeof own / sizeof own[0];
     int null = open("/dev/null", O_RDWR | O_CLOEXEC);
     int fd = STDIN_FILENO, last = 0;
@@ -435,7 +445,7 @@ static void close_others(const struct guardian *g)
             (void)close(fd);
         }
     }
-    spawn_close_from(fd);
+    spawn_close_fds_from(fd);
 }
 
 /* Makes the kernel kill the program's process group when the guardian ends, even if no other
@@ -443,13 +453,13 @@ static void close_others(const struct guardian *g)
  * socket's signal (fcntl(2)). */
 static void kill_group_on_exit(struct guardian *g, pid_t group)
 {
-    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, g->kill_sockets) != 0) {
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, g->kill_on_exit_sockets) != 0) {
         return;
     }
     for (int i = 0; i < 2; i++) {
-        (void)fcntl(g->kill_sockets[i], F_SETOWN, -group);
-        (void)fcntl(g->kill_sockets[i], F_SETSIG, SIGKILL);
-        (void)fcntl(g->kill_sockets[i], F_SETFL, O_ASYNC);
+        (void)fcntl(g->kill_on_exit_sockets[i], F_SETOWN, -group);
+        (void)fcntl(g->kill_on_exit_sockets[i], F_SETSIG, SIGKILL);
+        (void)fcntl(g->kill_on_exit_sockets[i], F_SETFL, O_ASYNC);
     }
 }
 
@@ -468,29 +478,29 @@ static void start_program(struct guardian *g, const struct spawn *command)
 {
     pid_t self = getpid();
     int gate;
-    pid_t pid = relay_fork(&gate);
+    pid_t pid = relay_fork_with_signals(&gate);
 
     if (pid < 0) {
-        give_up(g, -pid);
+        report_failure_and_exit(g, -pid);
     }
     if (pid == 0) {
-        int error = spawn_exec(command, self, g->times.term_at);
-        report(g, error == ETIME ? GUARD_LATE : GUARD_NOT_RUN, error);
-        _exit(spawn_status(error));
+        int error = spawn_exec(command, self, g->deadlines.term_at);
+        send_simple_report(g, error == ETIME ? GUARD_LATE : GUARD_NOT_RUN, error);
+        _exit(spawn_errno_to_exit_status(error));
     }
-    if (command->terminal) {
+    if (command->has_terminal) {
         (void)setsid();
     } else {
         (void)setpgid(pid, pid);
         (void)setpgid(0, 0);
         kill_group_on_exit(g, pid);
     }
-    g->leader = pid;
-    g->is_job = command->is_job;
+    g->program_pid = pid;
+    g->is_job = command->waits_for_descendants;
     become_guardian(g, command);
-    report(g, GUARD_STARTED, pid);
+    send_simple_report(g, GUARD_STARTED, pid);
     (void)close(gate);
-    close_others(g);
+    close_inherited_fds(g);
 }
 
 static void guard_program(struct guardian *g, const struct spawn *command)
@@ -501,20 +511,20 @@ static void guard_program(struct guardian *g, const struct spawn *command)
     start_program(g, command);
     handle_commands(g, mono_now_ms());
     while (enforce_deadline(g, mono_now_ms())) {
-        sleep_until(g, next_due(g));
+        sleep_until(g, next_wakeup_at(g));
         handle_commands(g, mono_now_ms());
     }
     end_watchdog(g);
-    report(g, GUARD_GONE, g->status);
+    send_simple_report(g, GUARD_GONE, g->status);
 }
 
-static void run_enforcer(struct guardian *g, const struct spawn *command)
+static void run_kill_callback_loop(struct guardian *g, const struct spawn *command)
 {
     (void)pin_memory();
-    for (;; sleep_until(g, next_due(g))) {
+    for (;; sleep_until(g, next_wakeup_at(g))) {
         handle_commands(g, mono_now_ms());
-        g->killing |= mono_now_ms() >= kill_due(g);
-        if (g->killing && !command->enforce(command->arg) && g->is_orphaned) {
+        g->has_sent_sigkill |= mono_now_ms() >= sigkill_due_at(g);
+        if (g->has_sent_sigkill && !command->kill_at_deadline(command->arg) && g->is_orphaned) {
             return;
         }
     }
@@ -538,14 +548,14 @@ static void wait_for_raftctl_exit(const struct guardian *g)
         guard_program(g, command);
     } else {
         become_guardian(g, command);
-        close_others(g);
+        close_inherited_fds(g);
     }
-    if (command->enforce) {
-        run_enforcer(g, command);
+    if (command->kill_at_deadline) {
+        run_kill_callback_loop(g, command);
     }
-    if (command->orphaned) {
+    if (command->on_raftctl_died) {
         wait_for_raftctl_exit(g);
-        command->orphaned(command->arg);
+        command->on_raftctl_died(command->arg);
     }
     _exit(0);
 }
@@ -561,11 +571,11 @@ int guard_start(const struct spawn *command, const struct guard_times *times, ui
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0) {
         return -errno;
     }
-    pid_t pid = relay_fork(&gate);
+    pid_t pid = relay_fork_with_signals(&gate);
     if (pid == 0) {
         (void)close(ends[0]);
         g.socket = ends[1];
-        g.times = *times;
+        g.deadlines = *times;
         g.grace_ms = grace_ms;
         g.raftctls_nice = own_nice;
         guardian_run(&g, command, self);

@@ -14,9 +14,9 @@
  * (spawn.h) has exited by itself with 0, the descendants in its session may still be doing its
  * work, so the guardian first waits for them. The deadline applies to that wait, too.
  *
- * After GUARD_GONE the guardian stays until guard_end(). If raftctl dies before that, the guardian
- * calls `orphaned` (spawn.h), which releases a lock. A guardian without a program does only this,
- * or calls `enforce` where it would send SIGKILL.
+ * After GUARD_GONE the guardian stays until guard_kill_guardian(). If raftctl dies before that, the
+ * guardian calls `orphaned` (spawn.h), which releases a lock. A guardian without a program does
+ * only this, or calls `enforce` where it would send SIGKILL.
  *
  * The guardian never reaps the program itself. When the guardian has ended, raftctl inherits the
  * program and reaps it. Until then the id of the process group cannot be reused, so both may kill
@@ -26,7 +26,7 @@
  *
  * A kill must not wait for a disk. So a guardian with a program or with `enforce` locks its memory,
  * and until the kill it uses only what pin.h lists. If the guardian of a program cannot lock its
- * memory, the kernel kills it at die_at, unless it has sent SIGKILL by then.
+ * memory, the kernel kills it at watchdog_kill_at, unless it has sent SIGKILL by then.
  *
  * Limits: processes outside the program's own group are signalled one by one. The guardian cannot
  * kill processes that run as another user (sudo).
@@ -44,7 +44,7 @@
 struct guard_times { /* valid until new times are sent */
     uint64_t term_at;
     uint64_t kill_at;
-    uint64_t die_at; /* after kill_at, and before the claim ends; 0 for never */
+    uint64_t watchdog_kill_at; /* after kill_at, and before the claim ends; 0 for never */
 };
 
 enum guard_report_type {
@@ -54,21 +54,21 @@ enum guard_report_type {
     GUARD_NOT_RUN, /* value: errno of the exec */
     GUARD_EXPIRED, /* term_at passed, and the guardian ends the program */
     GUARD_KILLING, /* SIGKILL was sent */
-    GUARD_WAITING, /* a job has exited, and its descendants `names` still run. It may be repeated */
-    GUARD_LEFTOVERS, /* the program has exited by itself with 0, and `names` are being stopped */
-    GUARD_ENDED,     /* the program has ended, and no wait follows. value: by this signal, or 0 */
-    GUARD_GONE,      /* value: exit status, or 128 + signal. No process of the program is left */
+    GUARD_WAITING, /* a job has exited, and its descendants `process_names` still run. It may be repeated */
+    GUARD_LEFTOVERS, /* the program has exited by itself with 0, and `process_names` are being stopped */
+    GUARD_ENDED, /* the program has ended, and no wait follows. value: by this signal, or 0 */
+    GUARD_GONE,  /* value: exit status, or 128 + signal. No process of the program is left */
 };
 
 struct guard_report {
     enum guard_report_type type;
     int value;
-    struct family_names names;
+    struct family_names process_names;
 };
 
 struct guard {
     pid_t pid; /* the guardian, a child of raftctl; 0 if there is none */
-    int fd;    /* readable when guard_next() has a report */
+    int fd;    /* readable when guard_next_report() has a report */
 };
 
 /* Starts the guardian process, which starts the program. Returns 0, or -errno. */
@@ -76,19 +76,20 @@ int guard_start(const struct spawn *command, const struct guard_times *times, ui
                 struct guard *out);
 
 /* Kills and reaps the guardian. Call it only when no process of the program is left. */
-void guard_end(struct guard *g);
+void guard_kill_guardian(struct guard *g);
 
 /* These functions send commands to the guardian. They never fail: a guardian that cannot receive
  * one has ended, or hangs and is killed later (job.h). */
 void guard_renew(const struct guard *g, const struct guard_times *times);
 void guard_set_grace(const struct guard *g, uint64_t grace_ms); /* also during a stop */
-void guard_stop(const struct guard *g); /* SIGTERM now, SIGKILL after the grace or at kill_at */
-/* Has the guardian forward a signal from relay_next() to the program's process group. `to_group`
- * says that the signal seems to have been sent to raftctl's whole group. */
+void guard_stop_program(
+    const struct guard *g); /* SIGTERM now, SIGKILL after the grace or at kill_at */
+/* Has the guardian forward a signal from relay_next_signal() to the program's process group.
+ * `to_group` says that the signal seems to have been sent to raftctl's whole group. */
 void guard_signal(const struct guard *g, int number, bool to_group);
 
 /* Receives the guardian's next report without blocking. Returns 1 for a report, 0 if there is none
  * now, or -EPIPE if the guardian has ended and no report is left. */
-int guard_next(const struct guard *g, struct guard_report *out);
+int guard_next_report(const struct guard *g, struct guard_report *out);
 
 #endif

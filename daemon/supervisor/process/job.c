@@ -17,45 +17,47 @@ static uint64_t fallback_kill_at(const struct deadline *d, uint64_t kill_at)
     return kill_at + deadline_margin_ms(d) / 2;
 }
 
-static struct guard_times times_of(const struct deadline *d)
+static struct guard_times guard_times_from_deadline(const struct deadline *d)
 {
     const uint64_t kill_at = deadline_kill_at(d);
 
-    return (struct guard_times){
-        .term_at = deadline_term_at(d), .kill_at = kill_at, .die_at = fallback_kill_at(d, kill_at)};
+    return (struct guard_times){.term_at = deadline_term_at(d),
+                                .kill_at = kill_at,
+                                .watchdog_kill_at = fallback_kill_at(d, kill_at)};
 }
 
 int job_start(struct job *j, const struct spawn *command, const struct deadline *d)
 {
-    struct guard_times times = times_of(d);
-    int code = family_open(&j->family);
+    struct guard_times times = guard_times_from_deadline(d);
+    int code = family_open(&j->descendants);
 
     if (code == 0) {
         /* Without a program, raftctl would inherit only the daemons of checks and of --notify. */
-        j->is_idle = !command->argv[0];
-        (void)prctl(PR_SET_CHILD_SUBREAPER, !j->is_idle, 0, 0, 0);
-        family_spare(&j->family);
-        j->kill_by = times.die_at;
+        j->is_placeholder_process = !command->argv[0];
+        (void)prctl(PR_SET_CHILD_SUBREAPER, !j->is_placeholder_process, 0, 0, 0);
+        family_ignore_children(&j->descendants);
+        j->fallback_kill_at = times.watchdog_kill_at;
         code = guard_start(command, &times, d->grace_ms, &j->guard);
     }
     return code;
 }
 
-void job_renew(struct job *j, const struct deadline *d)
+void job_renew_deadline(struct job *j, const struct deadline *d)
 {
-    struct guard_times times = times_of(d);
+    struct guard_times times = guard_times_from_deadline(d);
 
-    j->kill_by = mono_earlier(times.die_at, j->stop_by ? j->stop_by : UINT64_MAX);
+    j->fallback_kill_at =
+        mono_earlier(times.watchdog_kill_at, j->stop_deadline ? j->stop_deadline : UINT64_MAX);
     guard_renew(&j->guard, &times);
 }
 
 void job_stop(struct job *j, const struct deadline *d, uint64_t grace_ms, uint64_t now)
 {
     j->is_ending = true;
-    j->stop_by = fallback_kill_at(d, now + grace_ms);
-    j->kill_by = mono_earlier(j->kill_by, j->stop_by);
+    j->stop_deadline = fallback_kill_at(d, now + grace_ms);
+    j->fallback_kill_at = mono_earlier(j->fallback_kill_at, j->stop_deadline);
     guard_set_grace(&j->guard, grace_ms);
-    guard_stop(&j->guard);
+    guard_stop_program(&j->guard);
 }
 
 void job_signal(struct job *j, int number, bool to_group)
@@ -70,18 +72,18 @@ static struct family_names printable(struct family_names names)
     return names;
 }
 
-static void take_report(struct job *j, const struct guard_report *r, uint64_t now)
+static void apply_guardian_report(struct job *j, const struct guard_report *r, uint64_t now)
 {
     switch (r->type) {
     case GUARD_FAILED:
         j->start_errno = r->value;
-        j->gone = true;
+        j->all_processes_gone = true;
         break;
     case GUARD_STARTED:
-        j->group = r->value;
+        j->process_group = r->value;
         break;
     case GUARD_LATE:
-        j->late = true;
+        j->missed_start_deadline = true;
         break;
     case GUARD_NOT_RUN:
         j->exec_errno = r->value;
@@ -90,24 +92,24 @@ static void take_report(struct job *j, const struct guard_report *r, uint64_t no
         j->has_expired = true;
         break;
     case GUARD_KILLING:
-        j->killing = true;
+        j->has_sent_sigkill = true;
         break;
     case GUARD_WAITING:
         j->is_ending = true;
-        j->waits_since = j->waits_since ? j->waits_since : now;
-        j->awaited = printable(r->names);
+        j->awaits_children_since = j->awaits_children_since ? j->awaits_children_since : now;
+        j->awaited_descendants = printable(r->process_names);
         break;
     case GUARD_LEFTOVERS:
-        j->leftovers = printable(r->names);
+        j->leftovers = printable(r->process_names);
         break;
     case GUARD_ENDED:
-        j->waits_since = 0;
+        j->awaits_children_since = 0;
         j->signal = r->value;
         j->is_ending = j->has_ended = true;
         break;
     case GUARD_GONE:
         j->status = r->value;
-        j->gone = true;
+        j->all_processes_gone = true;
         break;
     }
 }
@@ -117,27 +119,28 @@ static void take_report(struct job *j, const struct guard_report *r, uint64_t no
  * may be reused when the program is reaped. */
 static void kill_all(struct job *j)
 {
-    if (!j->guardian_died && j->group && !j->is_idle) {
-        (void)kill(-j->group, SIGKILL);
+    if (!j->guardian_died && j->process_group && !j->is_placeholder_process) {
+        (void)kill(-j->process_group, SIGKILL);
     }
     j->guardian_died = true;
-    family_signal(&j->family, SIGKILL, 0);
-    j->gone = family_reap(&j->family, 0) == 0;
+    family_signal(&j->descendants, SIGKILL, 0);
+    j->all_processes_gone = family_reap(&j->descendants, 0) == 0;
 }
 
-void job_turn(struct job *j, uint64_t now)
+void job_poll_guardian(struct job *j, uint64_t now)
 {
     struct guard_report r;
     int code = 0;
 
-    while (!j->guardian_died && !j->gone && (code = guard_next(&j->guard, &r)) > 0) {
-        take_report(j, &r, now);
+    while (!j->guardian_died && !j->all_processes_gone &&
+           (code = guard_next_report(&j->guard, &r)) > 0) {
+        apply_guardian_report(j, &r, now);
     }
-    if (!j->gone && (code < 0 || j->guardian_died)) {
-        j->has_expired |=
-            !j->guardian_died && now >= j->kill_by; /* the guardian's timer has killed it */
+    if (!j->all_processes_gone && (code < 0 || j->guardian_died)) {
+        j->has_expired |= !j->guardian_died &&
+                          now >= j->fallback_kill_at; /* the guardian's timer has killed it */
         kill_all(j);
-    } else if (!j->gone && now >= j->kill_by) {
+    } else if (!j->all_processes_gone && now >= j->fallback_kill_at) {
         j->has_expired =
             true; /* the guardian is stopped or gets no CPU time, so it cannot report */
         (void)kill(j->guard.pid, SIGKILL);
@@ -151,10 +154,10 @@ void job_end(struct job *j)
     if (j->guardian_died) {
         (void)close(j->guard.fd);
     } else {
-        guard_end(&j->guard);
+        guard_kill_guardian(&j->guard);
     }
-    (void)family_reap(&j->family, 0);
-    family_close(&j->family);
+    (void)family_reap(&j->descendants, 0);
+    family_close(&j->descendants);
 }
 
 int job_fd(const struct job *j)
@@ -162,7 +165,7 @@ int job_fd(const struct job *j)
     return j->guardian_died ? -1 : j->guard.fd;
 }
 
-uint64_t job_due(const struct job *j, uint64_t now)
+uint64_t job_next_poll_at(const struct job *j, uint64_t now)
 {
-    return j->guardian_died || now >= j->kill_by ? now + SWEEP_MS : j->kill_by;
+    return j->guardian_died || now >= j->fallback_kill_at ? now + SWEEP_MS : j->fallback_kill_at;
 }

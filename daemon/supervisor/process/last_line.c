@@ -6,7 +6,7 @@
 #include "base/utf8.h"
 
 /* Ends a full line with an ellipsis, in place of its last characters. */
-static void mark_cut(struct last_line *line)
+static void truncate_with_ellipsis(struct last_line *line)
 {
     static const char ellipsis[] = "...";
     enum { CONTINUATIONS_MAX = 3 }; /* bytes in a character of UTF-8 */
@@ -17,7 +17,7 @@ static void mark_cut(struct last_line *line)
     }
     memcpy(line->text + line->size, ellipsis, sizeof ellipsis);
     line->size += strlen(ellipsis);
-    line->is_cut = true;
+    line->is_truncated = true;
 }
 
 void last_line_feed(struct last_line *line, const char *text, size_t size)
@@ -29,10 +29,10 @@ void last_line_feed(struct last_line *line, const char *text, size_t size)
             if (!isspace((unsigned char)text[i])) {
                 *line = (struct last_line){.text = {text[i]}, .size = 1};
             }
-        } else if (!line->is_cut && line->size < sizeof line->text - 1) {
+        } else if (!line->is_truncated && line->size < sizeof line->text - 1) {
             line->text[line->size++] = text[i];
-        } else if (!line->is_cut && !isspace((unsigned char)text[i])) {
-            mark_cut(line);
+        } else if (!line->is_truncated && !isspace((unsigned char)text[i])) {
+            truncate_with_ellipsis(line);
         }
     }
 }

@@ -12,7 +12,7 @@ struct last_line { /* holds only the line's beginning. All zeros if there is no 
     char text[LINE_SIZE];
     size_t size;
     bool is_complete;
-    bool is_cut; /* it was too long, so `text` ends with an ellipsis */
+    bool is_truncated; /* it was too long, so `text` ends with an ellipsis */
 };
 
 void last_line_feed(struct last_line *line, const char *text, size_t size); /* feeds more output */

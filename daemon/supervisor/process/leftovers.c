@@ -20,12 +20,12 @@ enum {
 
 struct process {
     struct leftover_name name;
-    bool is_fork;
+    bool is_fork_without_exec;
 };
 
 /* Returns a process's name, and whether it has forked without an exec, from /proc/PID/stat. The
  * line is "PID (NAME) STATE ...", and NAME may contain anything. */
-static struct process process_of(pid_t pid)
+static struct process read_process_info(pid_t pid)
 {
     struct process p = {.name = {"a process"}};
     char path[32], line[256] = "";
@@ -42,14 +42,14 @@ static struct process process_of(pid_t pid)
     for (int i = 0; at && i < FLAGS_FIELD; i++) {
         at = strchr(at + 1, ' ');
     }
-    p.is_fork = at && (strtoul(at, NULL, 10) & FORKED_WITHOUT_EXEC);
+    p.is_fork_without_exec = at && (strtoul(at, NULL, 10) & FORKED_WITHOUT_EXEC);
     return p;
 }
 
-static void spare(struct family *f, pid_t pid)
+static void exempt_from_kill(struct family *f, pid_t pid)
 {
-    if (f->spared_count < FAMILY_MAX) {
-        f->spared[f->spared_count++] = pid;
+    if (f->ignored_count < FAMILY_MAX) {
+        f->ignored_pids[f->ignored_count++] = pid;
     }
 }
 
@@ -60,11 +60,11 @@ static enum leftover_class classify_leftover(const struct family *f, uint32_t ea
 {
     uint32_t namesakes = 0;
 
-    if (p->is_fork && is_in_group) {
+    if (p->is_fork_without_exec && is_in_group) {
         return LEFTOVER_SUBSHELL;
     }
     for (uint32_t i = 0; i < earlier && namesakes < NAMESAKES_MAX; i++) {
-        const struct process other = process_of(f->spared[i]);
+        const struct process other = read_process_info(f->ignored_pids[i]);
 
         namesakes += strcmp(other.name.text, p->name.text) == 0;
     }
@@ -73,7 +73,7 @@ static enum leftover_class classify_leftover(const struct family *f, uint32_t ea
 
 struct leftovers leftovers_classify(struct family *f, pid_t shell, bool has_ended, bool may_stay)
 {
-    const uint32_t earlier = f->spared_count;
+    const uint32_t earlier = f->ignored_count;
     struct leftovers found = {0};
 
     for (int ms = 0; family_reap(f, shell) && has_ended && may_stay && ms < SETTLE_MS;
@@ -86,18 +86,18 @@ struct leftovers leftovers_classify(struct family *f, pid_t shell, bool has_ende
         if (f->pids[i] == shell || (is_in_group && !has_ended)) {
             continue;
         }
-        const struct process p = process_of(f->pids[i]);
+        const struct process p = read_process_info(f->pids[i]);
         const enum leftover_class fate =
             may_stay ? classify_leftover(f, earlier, &p, is_in_group) : LEFTOVER_GUARDED;
         found.names[fate] = p.name;
         if (fate == LEFTOVER_KEPT) {
-            spare(f, f->pids[i]);
+            exempt_from_kill(f, f->pids[i]);
         }
     }
     return found;
 }
 
-void leftovers_drain(struct family *f, const struct spawn *how, int output)
+void leftovers_discard_output(struct family *f, const struct spawn *how, int output)
 {
     const pid_t pid = fork();
     char text[4096];
@@ -106,21 +106,21 @@ void leftovers_drain(struct family *f, const struct spawn *how, int output)
         spawn_set_title(how, "exec-drain");
         (void)dup2(output, STDIN_FILENO);
         (void)fcntl(STDIN_FILENO, F_SETFL, 0);
-        spawn_close_from(STDOUT_FILENO);
+        spawn_close_fds_from(STDOUT_FILENO);
         while (read(STDIN_FILENO, text, sizeof text) > 0) {
         }
         _exit(0);
     }
     if (pid > 0) {
-        spare(f, pid);
+        exempt_from_kill(f, pid);
     }
 }
 
 void leftovers_reap(struct family *f, pid_t shell)
 {
-    for (uint32_t i = f->spared_count; i-- > 0;) {
-        if (waitpid(f->spared[i], NULL, WNOHANG) != 0) {
-            f->spared[i] = f->spared[--f->spared_count];
+    for (uint32_t i = f->ignored_count; i-- > 0;) {
+        if (waitpid(f->ignored_pids[i], NULL, WNOHANG) != 0) {
+            f->ignored_pids[i] = f->ignored_pids[--f->ignored_count];
         }
     }
     (void)family_reap(f, shell);

@@ -30,7 +30,7 @@ struct leftovers leftovers_classify(struct family *f, pid_t shell, bool has_ende
 
 /* Starts a process that discards what a check's daemons write to the pipe `output`, even after the
  * caller has ended. Otherwise SIGPIPE would end them. */
-void leftovers_drain(struct family *f, const struct spawn *how, int output);
+void leftovers_discard_output(struct family *f, const struct spawn *how, int output);
 
 /* Reaps all children that have ended, except `shell`, because `ps -C` would show a zombie as
  * running. */

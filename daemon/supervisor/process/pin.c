@@ -33,14 +33,14 @@ static char *page_of(uintptr_t address)
     return (char *)(address & ~(page_size() - 1)); /* NOLINT(performance-no-int-to-ptr) */
 }
 
-__attribute__((no_sanitize("address"))) static void touch(uintptr_t address)
+__attribute__((no_sanitize("address"))) static void touch_page(uintptr_t address)
 {
     (void)*(volatile const char *)page_of(address);
 }
 
 /* ---- What is locked ---- */
 
-static void add(struct ranges *r, uintptr_t start, uintptr_t end)
+static void add_range(struct ranges *r, uintptr_t start, uintptr_t end)
 {
     rd_assert(r->count < RANGES_MAX);
     r->items[r->count++] = (struct range){(uintptr_t)page_of(start), end};
@@ -51,15 +51,16 @@ static void add_segment(struct ranges *r, uintptr_t start, uintptr_t end)
     const uintptr_t gap = (uintptr_t)pin_gap_start;
 
     if (start <= gap && gap < end) {
-        add(r, start, gap);
+        add_range(r, start, gap);
         start = (uintptr_t)pin_gap_end;
     }
-    add(r, start, end);
+    add_range(r, start, end);
 }
 
-static bool is_needed(const struct dl_phdr_info *object)
+static bool is_object_to_lock(const struct dl_phdr_info *object)
 {
-    const uintptr_t in_raftctl = (uintptr_t)is_needed, in_libc = (uintptr_t)gnu_get_libc_version();
+    const uintptr_t in_raftctl = (uintptr_t)is_object_to_lock,
+                    in_libc = (uintptr_t)gnu_get_libc_version();
 
     for (size_t i = 0; i < object->dlpi_phnum; i++) {
         const ElfW(Phdr) *segment = &object->dlpi_phdr[i];
@@ -72,9 +73,9 @@ static bool is_needed(const struct dl_phdr_info *object)
     return object->dlpi_addr == _r_debug.r_ldbase; /* libc reads variables of the loader */
 }
 
-static int add_object(struct dl_phdr_info *object, size_t size, void *ranges)
+static int add_loaded_object(struct dl_phdr_info *object, size_t size, void *ranges)
 {
-    const size_t count = is_needed(object) ? object->dlpi_phnum : 0;
+    const size_t count = is_object_to_lock(object) ? object->dlpi_phnum : 0;
 
     (void)size;
     for (size_t i = 0; i < count; i++) {
@@ -95,8 +96,8 @@ static void add_stack(struct ranges *r)
 {
     const uintptr_t start = (uintptr_t)__builtin_frame_address(0) - PIN_STACK_BYTES;
 
-    touch(start - page_size());
-    add(r, start, getauxval(AT_RANDOM));
+    touch_page(start - page_size());
+    add_range(r, start, getauxval(AT_RANDOM));
 }
 
 /* ---- Locking ---- */
@@ -109,7 +110,7 @@ static bool lock_range(const struct range *range)
         return false;
     }
     for (uintptr_t at = range->start; at < range->end; at += page_size()) {
-        touch(at);
+        touch_page(at);
     }
     return true;
 }
@@ -117,7 +118,7 @@ static bool lock_range(const struct range *range)
 /* Locks the page of `address` and its two neighbors, and returns true if the former is locked. A
  * neighbor may not be mapped. This covers libc's variables next to errno, and its record of the
  * thread next to the thread pointer, whose sizes are private, but below a page. */
-static bool lock_around(uintptr_t address)
+static bool lock_pages_around(uintptr_t address)
 {
     (void)mlock(page_of(address - page_size()), 1);
     (void)mlock(page_of(address + page_size()), 1);
@@ -131,7 +132,8 @@ static bool lock_all(const struct ranges *r)
             return false;
         }
     }
-    return lock_around((uintptr_t)&errno) && lock_around((uintptr_t)__builtin_thread_pointer());
+    return lock_pages_around((uintptr_t)&errno) &&
+           lock_pages_around((uintptr_t)__builtin_thread_pointer());
 }
 
 bool pin_memory(void)
@@ -141,7 +143,7 @@ bool pin_memory(void)
     struct rlimit limit = {0};
 
     if (!ranges.count) {
-        (void)dl_iterate_phdr(add_object, &ranges);
+        (void)dl_iterate_phdr(add_loaded_object, &ranges);
         add_stack(&ranges);
     }
     (void)getrlimit(RLIMIT_MEMLOCK, &limit);

@@ -27,7 +27,7 @@ static const struct sigaction usual = {.sa_handler = SIG_DFL};
 const struct relay_rule *relay_rule(int number)
 {
     for (size_t i = 0; i < RULES_COUNT; i++) {
-        if (rules[i].number == number) {
+        if (rules[i].received_signal == number) {
             return &rules[i];
         }
     }
@@ -47,28 +47,28 @@ static sigset_t signal_set_of_rules(size_t count)
 
     (void)sigemptyset(&set);
     for (size_t i = 0; i < count; i++) {
-        if (!is_ignored(rules[i].number)) {
-            (void)sigaddset(&set, rules[i].number);
+        if (!is_ignored(rules[i].received_signal)) {
+            (void)sigaddset(&set, rules[i].received_signal);
         }
     }
     return set;
 }
 
-sigset_t relay_ending_signals(void)
+sigset_t relay_terminating_signals(void)
 {
     return signal_set_of_rules(RULES_ENDING);
 }
 
-bool relay_is_ending(int number)
+bool relay_is_terminating_signal(int number)
 {
-    const sigset_t ending = relay_ending_signals();
+    const sigset_t ending = relay_terminating_signals();
 
     return sigismember(&ending, number) == 1;
 }
 
 /* Adds the signals that usually ask for a reload, which standbys get, too. HUP is left out on a
  * terminal, where it means that the terminal is closed. */
-static void add_reloads(sigset_t *set)
+static void add_reload_signals(sigset_t *set)
 {
     const int terminal = open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
 
@@ -84,21 +84,22 @@ static void add_reloads(sigset_t *set)
 
 int relay_open(struct relay *r, bool is_service)
 {
-    sigset_t ends = relay_ending_signals();
+    sigset_t ends = relay_terminating_signals();
 
-    (void)sigemptyset(&r->idle);
+    (void)sigemptyset(&r->dropped_while_waiting);
     if (is_service) {
-        add_reloads(&r->idle);
+        add_reload_signals(&r->dropped_while_waiting);
     }
-    (void)pthread_sigmask(SIG_BLOCK, &ends, &r->mask);
-    (void)pthread_sigmask(SIG_BLOCK, &r->idle, NULL);
+    (void)pthread_sigmask(SIG_BLOCK, &ends, &r->original_mask);
+    (void)pthread_sigmask(SIG_BLOCK, &r->dropped_while_waiting, NULL);
     for (size_t i = 0; i < RULES_ENDING; i++) {
-        if (sigismember(&r->mask, rules[i].number) || sigismember(&r->idle, rules[i].number)) {
-            (void)sigdelset(&ends, rules[i].number);
+        if (sigismember(&r->original_mask, rules[i].received_signal) ||
+            sigismember(&r->dropped_while_waiting, rules[i].received_signal)) {
+            (void)sigdelset(&ends, rules[i].received_signal);
         }
     }
     (void)sigaction(SIGCHLD, &usual, NULL); /* if it were ignored, exit statuses would be lost */
-    (void)sigemptyset(&r->seen);
+    (void)sigemptyset(&r->received_signals);
     r->fd = signalfd(-1, &ends, SFD_CLOEXEC | SFD_NONBLOCK);
     return r->fd < 0 ? -errno : 0;
 }
@@ -107,7 +108,7 @@ void relay_catch_all(struct relay *r)
 {
     sigset_t all = signal_set_of_rules(RULES_COUNT);
 
-    while (sigtimedwait(&r->idle, NULL, &(struct timespec){0}) > 0) {
+    while (sigtimedwait(&r->dropped_while_waiting, NULL, &(struct timespec){0}) > 0) {
     }
     (void)signalfd(r->fd, &all, 0);
     /* From now on, neither the terminal nor a closed pipe keeps raftctl from its work. */
@@ -118,14 +119,14 @@ void relay_catch_all(struct relay *r)
 }
 
 /* Runs the front process: forwards signals to the keeper, and ends as the keeper does. The pipe
- * carries records in the format of a signalfd, so that relay_next() can read either. */
-[[noreturn]] static void run_front(const struct relay *r, pid_t keeper, int pipe)
+ * carries records in the format of a signalfd, so that relay_next_signal() can read either. */
+[[noreturn]] static void run_job_control_process(const struct relay *r, pid_t keeper, int pipe)
 {
     sigset_t awaited = signal_set_of_rules(RULES_OF_FRONT), blocked;
     int status = 0;
 
     (void)sigaddset(&awaited, SIGCHLD);
-    (void)sigorset(&blocked, &awaited, &r->mask);
+    (void)sigorset(&blocked, &awaited, &r->original_mask);
     (void)sigaddset(&blocked, SIGPIPE);
     (void)pthread_sigmask(SIG_SETMASK, &blocked, NULL);
     while (waitpid(keeper, &status, WNOHANG) == 0) {
@@ -136,12 +137,12 @@ void relay_catch_all(struct relay *r)
         }
     }
     if (WIFSIGNALED(status)) {
-        relay_end_by(WTERMSIG(status));
+        relay_exit_by_signal(WTERMSIG(status));
     }
     _exit(WEXITSTATUS(status));
 }
 
-int relay_split(struct relay *r, int keepers_fd)
+int relay_fork_for_job_control(struct relay *r, int keepers_fd)
 {
     pid_t front = getpid();
     int ends[2];
@@ -152,7 +153,7 @@ int relay_split(struct relay *r, int keepers_fd)
     pid_t keeper = fork();
     if (keeper > 0) {
         (void)close(keepers_fd);
-        run_front(r, keeper, ends[1]);
+        run_job_control_process(r, keeper, ends[1]);
     }
     int code = keeper < 0 ? -errno : 0;
     (void)close(ends[1]);
@@ -171,7 +172,7 @@ static bool is_pending(int number)
     return sigpending(&pending) == 0 && sigismember(&pending, number) == 1;
 }
 
-pid_t relay_fork(int *gate)
+pid_t relay_fork_with_signals(int *gate)
 {
     int ends[2];
     char none;
@@ -182,8 +183,8 @@ pid_t relay_fork(int *gate)
     pid_t pid = fork();
     pid = pid < 0 ? -errno : pid;
     for (size_t i = 0; pid > 0 && i < RULES_OF_FRONT; i++) {
-        if (is_pending(rules[i].number)) {
-            (void)kill(pid, rules[i].number);
+        if (is_pending(rules[i].received_signal)) {
+            (void)kill(pid, rules[i].received_signal);
         }
     }
     *gate = ends[1];
@@ -195,30 +196,30 @@ pid_t relay_fork(int *gate)
     return pid;
 }
 
-int relay_next(struct relay *r)
+int relay_next_signal(struct relay *r)
 {
     struct signalfd_siginfo info;
 
     if (read(r->fd, &info, sizeof info) != (ssize_t)sizeof info) {
         return 0;
     }
-    (void)sigaddset(&r->seen, (int)info.ssi_signo);
+    (void)sigaddset(&r->received_signals, (int)info.ssi_signo);
     return (int)info.ssi_signo;
 }
 
-int relay_next_ending(struct relay *r)
+int relay_read_terminating(struct relay *r)
 {
-    while (relay_next(r) != 0) {
+    while (relay_next_signal(r) != 0) {
     }
     for (size_t i = 0; i < RULES_ENDING; i++) {
-        if (sigismember(&r->seen, rules[i].number) == 1) {
-            return rules[i].number;
+        if (sigismember(&r->received_signals, rules[i].received_signal) == 1) {
+            return rules[i].received_signal;
         }
     }
     return 0;
 }
 
-static sigset_t only(int number)
+static sigset_t signal_set_of_one(int number)
 {
     sigset_t one;
 
@@ -229,14 +230,14 @@ static sigset_t only(int number)
 
 bool relay_consume_pending(int number)
 {
-    const sigset_t one = only(number);
+    const sigset_t one = signal_set_of_one(number);
 
     return sigtimedwait(&one, NULL, &(struct timespec){0}) == number;
 }
 
-[[noreturn]] void relay_end_by(int number)
+[[noreturn]] void relay_exit_by_signal(int number)
 {
-    const sigset_t one = only(number);
+    const sigset_t one = signal_set_of_one(number);
 
     (void)prctl(PR_SET_DUMPABLE, 0, 0, 0, 0); /* a core would replace that of the program */
     (void)sigaction(number, &usual, NULL);
@@ -247,14 +248,14 @@ bool relay_consume_pending(int number)
 
 bool relay_has_received(const struct relay *r, int number)
 {
-    return sigismember(&r->seen, number) == 1 || is_pending(number);
+    return sigismember(&r->received_signals, number) == 1 || is_pending(number);
 }
 
-void relay_end_if_interrupted(const struct relay *r, int status)
+void relay_exit_if_interrupted(const struct relay *r, int status)
 {
     int number = status - 128;
 
     if ((number == SIGINT || number == SIGQUIT) && relay_has_received(r, number)) {
-        relay_end_by(number);
+        relay_exit_by_signal(number);
     }
 }

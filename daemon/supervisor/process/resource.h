@@ -16,11 +16,11 @@
 struct resource_context { /* what the resources and the connection to raftd share */
     const struct supervisor *supervisor;
     const struct ctl *ctl;
-    const struct invocation *inv;
+    const struct invocation *invocation;
     const char
         *enclosing_locks; /* the inherited RAFTD_HELD: "CLUSTER:FENCE," for each enclosing lock */
     struct spawn spawn;   /* the settings for child processes, without a program */
-    struct relay relay;
+    struct relay signal_relay;
     struct guard queue_guard; /* the guardian until the program starts */
     struct job job;
     struct client *client; /* the connection to raftd; NULL if it is closed */
@@ -28,10 +28,10 @@ struct resource_context { /* what the resources and the connection to raftd shar
     char cgroup[ADMIN_CGROUP_MAX + 1];
     struct supervisor_event fitness; /* a resource may add the result of a standby's check */
     /* all guarded units, and those that the file does not name; or NULL */
-    const char *units, *companions;
-    uint64_t restarts;   /* grows while a unit restarts */
-    mono_ms renotify_at; /* --notify has to run again then, because an address was repaired */
-    bool units_resume;   /* the units are not all started yet after a pause */
+    const char *guarded_unit_names, *companion_unit_names;
+    uint64_t unit_restart_count; /* grows while a unit restarts */
+    mono_ms renotify_at;     /* --notify has to run again then, because an address was repaired */
+    bool are_units_resuming; /* the units are not all started yet after a pause */
 };
 
 struct resource;
@@ -40,13 +40,13 @@ struct resource_kind { /* all functions but `start` and `stop` may be NULL */
     /* Returns whether this host could hold the resource. raftctl joins the queue only if the host
      * is fit. Called while raftctl waits: several times a second, and when a descriptor is
      * readable. */
-    struct fitness (*evaluate_fitness)(struct resource *r, struct resource_context *c);
+    struct host_fitness (*evaluate_fitness)(struct resource *r, struct resource_context *c);
     void (*start)(struct resource *r, struct resource_context *c);
-    /* Advances the resource until it is down. Called when a descriptor is readable, at `due`, and
-     * after each change of the claim. */
-    void (*turn)(struct resource *r, struct resource_context *c);
-    void (*renew)(struct resource *r,
-                  struct resource_context *c); /* gives its enforcer the deadline */
+    /* Advances the resource until it is down. Called when a descriptor is readable, at
+     * `next_poll_at`, and after each change of the claim. */
+    void (*poll)(struct resource *r, struct resource_context *c);
+    void (*renew_deadline)(struct resource *r,
+                           struct resource_context *c); /* gives its enforcer the deadline */
     void (*pause)(struct resource *r, struct resource_context *c); /* see EFFECT_PAUSE */
     /* Begins to stop the resource. If the resource lingers, a guardian calls this, too, and its
      * copy of the memory may be from before `start`. */
@@ -60,51 +60,53 @@ struct resource {
     const struct resource_kind *kind;
     void *self;
     struct resource_traits traits;
-    uint32_t number; /* its index in the supervisor's start order */
-    /* -1 if unused. The loop resets these and `due` before `start`, and after EVENT_DOWN */
+    uint32_t start_order_index; /* its index in the supervisor's start order */
+    /* -1 if unused. The loop resets these and `next_poll_at` before `start`, and after
+     * EVENT_DOWN */
     int fds[2];
-    mono_ms due; /* when `turn` is needed; UINT64_MAX for never */
-    bool has_report;
-    struct supervisor_event report;
-    struct ctl_error error; /* the error of `report` */
-    struct cause cause;     /* the cause of `report` */
+    mono_ms next_poll_at; /* when `poll` is needed; UINT64_MAX for never */
+    bool has_pending_event;
+    struct supervisor_event pending_event;
+    struct ctl_error error; /* the error of `pending_event` */
+    struct cause cause;     /* the cause of `pending_event` */
 };
 
 /* Converts the last report of a subprocess into the host's fitness. If the host is not fit and
  * `why` is empty, the subprocess has no result yet, and the fitness is unknown. */
-static inline struct fitness resource_fitness(bool is_fit, const char *why, const char *public_why)
+static inline struct host_fitness resource_fitness(bool is_fit, const char *why,
+                                                   const char *public_why)
 {
     if (is_fit) {
-        return (struct fitness){.status = FITNESS_FIT};
+        return (struct host_fitness){.status = FITNESS_FIT};
     }
     if (!why[0]) {
-        return (struct fitness){.status = FITNESS_UNKNOWN};
+        return (struct host_fitness){.status = FITNESS_UNKNOWN};
     }
-    return (struct fitness){FITNESS_UNFIT, why, public_why};
+    return (struct host_fitness){FITNESS_UNFIT, why, public_why};
 }
 
 /* Records in the pending EVENT_FITNESS that this resource has answered only the consultations for
  * planned moves up to the number `answered` (A10). */
-static inline void resource_limit_consulted(struct resource_context *c, uint64_t answered)
+static inline void resource_report_retest_done(struct resource_context *c, uint64_t answered)
 {
-    c->fitness.consulted = min_u64(c->fitness.consulted, answered);
+    c->fitness.answered_consultation = min_u64(c->fitness.answered_consultation, answered);
 }
 
 static inline struct supervisor_event *resource_report(struct resource *r, enum event_type type)
 {
-    r->has_report = true;
-    r->report = (struct supervisor_event){.type = type};
-    return &r->report;
+    r->has_pending_event = true;
+    r->pending_event = (struct supervisor_event){.type = type};
+    return &r->pending_event;
 }
 
 /* Reports an event to the supervisor, with r->error as its trouble. Returns the trouble, so that
  * the caller can add to it. */
-static inline struct trouble *resource_report_error(struct resource *r, enum event_type type)
+static inline struct error_details *resource_report_error(struct resource *r, enum event_type type)
 {
-    struct trouble *trouble = &resource_report(r, type)->trouble;
+    struct error_details *trouble = &resource_report(r, type)->error;
 
-    *trouble = (struct trouble){
-        .code = r->error.code, .status = r->error.status, .text = r->error.message};
+    *trouble = (struct error_details){
+        .code = r->error.code, .exit_status = r->error.exit_status, .text = r->error.message};
     return trouble;
 }
 
@@ -112,7 +114,7 @@ static inline struct trouble *resource_report_error(struct resource *r, enum eve
 static inline void resource_report_cause(struct resource *r, const struct cause *cause)
 {
     r->cause = *cause;
-    r->report.trouble.cause = cause->code ? &r->cause : NULL;
+    r->pending_event.error.cause = cause->code ? &r->cause : NULL;
 }
 
 #endif

@@ -31,24 +31,24 @@ struct child_fds { /* -1 keeps the parent's descriptor */
 static void set_signals(const struct runner_task *t)
 {
     for (int number = 1; number < NSIG; number++) {
-        if (sigismember(&t->ignored, number) == 1) {
+        if (sigismember(&t->ignored_signals, number) == 1) {
             (void)signal(number, SIG_IGN);
-        } else if (sigismember(&t->reset, number) == 1) {
+        } else if (sigismember(&t->default_signals, number) == 1) {
             (void)signal(number, SIG_DFL);
         }
     }
-    (void)pthread_sigmask(SIG_SETMASK, &t->blocked, NULL);
+    (void)pthread_sigmask(SIG_SETMASK, &t->blocked_signals, NULL);
 }
 
-static void enter_group(const struct runner_task *t)
+static void enter_process_group(const struct runner_task *t)
 {
-    if (t->group == RUNNER_NEW_SESSION) {
+    if (t->process_group_mode == RUNNER_NEW_SESSION) {
         (void)setsid();
-    } else if (t->group == RUNNER_NEW_GROUP) {
+    } else if (t->process_group_mode == RUNNER_NEW_GROUP) {
         (void)setpgid(0, 0);
     }
-    if (t->announce) {
-        t->announce();
+    if (t->on_child_started) {
+        t->on_child_started();
     }
 }
 
@@ -70,17 +70,17 @@ static int execute(const struct runner_task *t, pid_t parent)
     return errno;
 }
 
-[[noreturn]] static void become_script(const struct runner_task *t, const struct child_fds *fds,
-                                       pid_t parent)
+[[noreturn]] static void exec_script_in_child(const struct runner_task *t,
+                                              const struct child_fds *fds, pid_t parent)
 {
-    enter_group(t);
+    enter_process_group(t);
     (void)dup2(fds->input, STDIN_FILENO);
     (void)dup2(t->output == RUNNER_TO_STDERR ? STDERR_FILENO : fds->output[RUNNER_OUT],
                STDOUT_FILENO);
     (void)dup2(fds->output[t->output == RUNNER_TWO_PIPES ? RUNNER_ERR : RUNNER_OUT], STDERR_FILENO);
     const int code = -execute(t, parent);
     (void)!write(fds->error_pipe, &code, sizeof code);
-    _exit(spawn_status(-code));
+    _exit(spawn_errno_to_exit_status(-code));
 }
 
 /* ---- The start. A function that returns false has set errno ---- */
@@ -111,8 +111,9 @@ static bool open_output(struct runner *r, int writers[RUNNER_STREAMS])
     const enum runner_output output = r->task.output;
 
     if (output == RUNNER_ONE_FILE) {
-        r->file = memfd_create("output", MFD_CLOEXEC);
-        writers[RUNNER_OUT] = r->file < 0 ? -1 : fcntl(r->file, F_DUPFD_CLOEXEC, 0);
+        r->output_file_fd = memfd_create("output", MFD_CLOEXEC);
+        writers[RUNNER_OUT] =
+            r->output_file_fd < 0 ? -1 : fcntl(r->output_file_fd, F_DUPFD_CLOEXEC, 0);
         return writers[RUNNER_OUT] >= 0;
     }
     if (output == RUNNER_INHERITED || output == RUNNER_TO_STDERR) {
@@ -137,7 +138,7 @@ static bool make_process(struct runner *r, const struct child_fds *fds)
     (void)pthread_sigmask(SIG_SETMASK, &all, &before);
     const pid_t pid = fork();
     if (pid == 0) {
-        become_script(&r->task, fds, self);
+        exec_script_in_child(&r->task, fds, self);
     }
     (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
     if (pid > 0) {
@@ -153,17 +154,17 @@ void runner_start(struct runner *r, const struct runner_task *task)
     const mono_ms now = mono_now_ms();
 
     *r = (struct runner){.task = *task,
-                         .runs = true,
+                         .is_running = true,
                          .pidfd = -1,
                          .error_pipe = -1,
-                         .file = -1,
+                         .output_file_fd = -1,
                          .pipes = {-1, -1},
-                         .began = now,
-                         .due = task->limit_ms ? now + task->limit_ms : UINT64_MAX,
-                         .end = {.status = -1}};
+                         .started_at = now,
+                         .timeout_at = task->limit_ms ? now + task->limit_ms : UINT64_MAX,
+                         .result = {.status = -1}};
     if (!open_input(task->input, &fds.input) || !open_output(r, fds.output) ||
         !open_pipe(&r->error_pipe, &fds.error_pipe) || !make_process(r, &fds)) {
-        r->end.error = -errno;
+        r->result.error = -errno;
         r->has_ended = true;
     }
     fd_close(fds.input);
@@ -186,8 +187,8 @@ static void read_output(struct runner *r, int *fd, struct last_line *line)
         *fd = -1;
     } else if (size > 0) {
         last_line_feed(line, piece, (size_t)size);
-        if (r->task.text) {
-            buf_put(r->task.text, piece, (size_t)size);
+        if (r->task.captured_output) {
+            buf_put(r->task.captured_output, piece, (size_t)size);
         }
     }
 }
@@ -199,8 +200,8 @@ static void poll_exit(struct runner *r)
     if (!r->has_ended && waitid(P_PID, (id_t)r->pid, &end, WEXITED | WNOHANG | WNOWAIT) == 0 &&
         end.si_pid) {
         r->has_ended = true;
-        r->end.status = end.si_code == CLD_EXITED ? end.si_status : -1;
-        r->end.signal = end.si_code == CLD_EXITED ? 0 : end.si_status;
+        r->result.status = end.si_code == CLD_EXITED ? end.si_status : -1;
+        r->result.signal = end.si_code == CLD_EXITED ? 0 : end.si_status;
     }
 }
 
@@ -213,45 +214,45 @@ static void send_signal(const struct runner *r, int number)
     }
 }
 
-static void reach_limit(struct runner *r)
+static void handle_timeout(struct runner *r)
 {
-    if (r->task.has_grace) {
-        send_signal(r, r->end.is_late ? SIGKILL : SIGTERM);
-        r->due = r->end.is_late ? UINT64_MAX : mono_now_ms() + RUNNER_GRACE_MS;
+    if (r->task.sends_sigterm_first) {
+        send_signal(r, r->result.has_timed_out ? SIGKILL : SIGTERM);
+        r->timeout_at = r->result.has_timed_out ? UINT64_MAX : mono_now_ms() + RUNNER_GRACE_MS;
     }
-    r->end.is_late = true;
+    r->result.has_timed_out = true;
 }
 
 bool runner_step(struct runner *r)
 {
-    if (!r->runs) {
+    if (!r->is_running) {
         return false;
     }
     poll_exit(r);
     for (int i = 0; i < RUNNER_STREAMS; i++) {
-        read_output(r, &r->pipes[i], &r->lines[i]);
+        read_output(r, &r->pipes[i], &r->last_lines[i]);
     }
-    if (!r->has_ended && mono_now_ms() >= r->due) {
-        reach_limit(r);
+    if (!r->has_ended && mono_now_ms() >= r->timeout_at) {
+        handle_timeout(r);
     }
-    return r->has_ended || (r->end.is_late && !r->task.has_grace);
+    return r->has_ended || (r->result.has_timed_out && !r->task.sends_sigterm_first);
 }
 
 void runner_shorten_limit(struct runner *r, uint64_t ms)
 {
-    if (!r->end.is_late) {
-        r->due = mono_earlier(r->due, mono_now_ms() + ms);
+    if (!r->result.has_timed_out) {
+        r->timeout_at = mono_earlier(r->timeout_at, mono_now_ms() + ms);
     }
 }
 
 /* ---- Waiting ---- */
 
-mono_ms runner_due(const struct runner *r)
+mono_ms runner_next_step_at(const struct runner *r)
 {
-    if (!r->runs) {
+    if (!r->is_running) {
         return UINT64_MAX;
     }
-    return r->pidfd < 0 ? mono_earlier(r->due, mono_now_ms() + POLL_MS) : r->due;
+    return r->pidfd < 0 ? mono_earlier(r->timeout_at, mono_now_ms() + POLL_MS) : r->timeout_at;
 }
 
 void runner_fds(const struct runner *r, struct pollfd fds[RUNNER_FDS])
@@ -259,13 +260,13 @@ void runner_fds(const struct runner *r, struct pollfd fds[RUNNER_FDS])
     const int all[RUNNER_FDS] = {r->pipes[RUNNER_OUT], r->pipes[RUNNER_ERR], r->pidfd};
 
     for (int i = 0; i < RUNNER_FDS; i++) {
-        fds[i] = (struct pollfd){.fd = r->runs ? all[i] : -1, .events = POLLIN};
+        fds[i] = (struct pollfd){.fd = r->is_running ? all[i] : -1, .events = POLLIN};
     }
 }
 
 void runner_wait(const struct runner *r, struct pollfd *others, size_t count, mono_ms until)
 {
-    const mono_ms now = mono_now_ms(), due = mono_earlier(until, runner_due(r));
+    const mono_ms now = mono_now_ms(), due = mono_earlier(until, runner_next_step_at(r));
     struct pollfd all[RUNNER_FDS + RUNNER_OTHER_FDS];
 
     rd_assert(count <= RUNNER_OTHER_FDS);
@@ -283,9 +284,9 @@ void runner_wait(const struct runner *r, struct pollfd *others, size_t count, mo
 
 static void end_processes(const struct runner *r)
 {
-    struct family *family = r->task.family;
+    struct family *family = r->task.descendants_to_kill;
 
-    if (!r->task.spares_group || !r->has_ended || r->end.is_late) {
+    if (!r->task.keeps_process_group || !r->has_ended || r->result.has_timed_out) {
         send_signal(r, SIGKILL);
     }
     if (!family) {
@@ -300,32 +301,32 @@ static void end_processes(const struct runner *r)
 
 static void read_last_output(struct runner *r)
 {
-    if (r->file >= 0 && lseek(r->file, -PIECE_SIZE, SEEK_END) < 0) {
-        (void)lseek(r->file, 0, SEEK_SET);
+    if (r->output_file_fd >= 0 && lseek(r->output_file_fd, -PIECE_SIZE, SEEK_END) < 0) {
+        (void)lseek(r->output_file_fd, 0, SEEK_SET);
     }
-    read_output(r, &r->file, &r->lines[RUNNER_OUT]);
-    fd_close(r->file);
+    read_output(r, &r->output_file_fd, &r->last_lines[RUNNER_OUT]);
+    fd_close(r->output_file_fd);
     for (int i = 0; i < RUNNER_STREAMS; i++) {
-        read_output(r, &r->pipes[i], &r->lines[i]);
+        read_output(r, &r->pipes[i], &r->last_lines[i]);
         fd_close(r->pipes[i]);
     }
 }
 
 void runner_finish(struct runner *r)
 {
-    if (!r->runs) {
+    if (!r->is_running) {
         return;
     }
     if (r->pid) {
         end_processes(r);
-        (void)!read(r->error_pipe, &r->end.error, sizeof r->end.error);
+        (void)!read(r->error_pipe, &r->result.error, sizeof r->result.error);
     }
     read_last_output(r);
     fd_close(r->pidfd);
     fd_close(r->error_pipe);
-    r->end.signal = r->has_ended ? r->end.signal : SIGKILL;
-    r->end.took_ms = mono_now_ms() - r->began;
-    r->runs = false;
+    r->result.signal = r->has_ended ? r->result.signal : SIGKILL;
+    r->result.took_ms = mono_now_ms() - r->started_at;
+    r->is_running = false;
 }
 
 void runner_run(struct runner *r, const struct runner_task *task)
@@ -337,7 +338,7 @@ void runner_run(struct runner *r, const struct runner_task *task)
     runner_finish(r);
 }
 
-void runner_put_end(const struct runner_end *end, struct buf *out)
+void runner_describe_exit(const struct runner_result *end, struct buf *out)
 {
     const char *name = sigabbrev_np(end->signal);
 
@@ -352,15 +353,15 @@ void runner_put_end(const struct runner_end *end, struct buf *out)
 
 const struct last_line *runner_last_line(const struct runner *r)
 {
-    return &r->lines[r->lines[RUNNER_ERR].size ? RUNNER_ERR : RUNNER_OUT];
+    return &r->last_lines[r->last_lines[RUNNER_ERR].size ? RUNNER_ERR : RUNNER_OUT];
 }
 
 void runner_describe(const struct runner *r, struct buf *out)
 {
-    if (r->end.is_late) {
+    if (r->result.has_timed_out) {
         buf_printf(out, "it did not end within %s", human_duration_text(r->task.limit_ms).text);
     } else {
-        runner_put_end(&r->end, out);
+        runner_describe_exit(&r->result, out);
     }
     last_line_quote(runner_last_line(r), out);
 }

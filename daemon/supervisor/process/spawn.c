@@ -23,7 +23,7 @@ void spawn_set_title(const struct spawn *s, const char *name)
     }
 }
 
-void spawn_close_from(int first)
+void spawn_close_fds_from(int first)
 {
     struct dirent64 entries[16];
     ssize_t n;
@@ -48,12 +48,12 @@ void spawn_close_from(int first)
 
 /* Stands in for a program as `exec-idle`: waits for a signal that ends raftctl, and exits with 0.
  * The signals are still blocked. One that is ignored, as under nohup, must not end the wait. */
-[[noreturn]] static void idle(const struct spawn *s)
+[[noreturn]] static void idle_until_signal(const struct spawn *s)
 {
-    const sigset_t ending = relay_ending_signals();
+    const sigset_t ending = relay_terminating_signals();
 
     spawn_set_title(s, "exec-idle");
-    spawn_close_from(0);
+    spawn_close_fds_from(0);
     while (sigwaitinfo(&ending, NULL) < 0) {
     }
     _exit(0);
@@ -68,12 +68,12 @@ bool spawn_die_with_parent(pid_t parent)
 int spawn_exec(const struct spawn *s, pid_t parent, uint64_t deadline)
 {
     if (!spawn_die_with_parent(parent)) {
-        _exit(spawn_status(ESRCH));
+        _exit(spawn_errno_to_exit_status(ESRCH));
     }
     if (!s->argv[0]) {
-        idle(s);
+        idle_until_signal(s);
     }
-    (void)pthread_sigmask(SIG_SETMASK, &s->mask, NULL);
+    (void)pthread_sigmask(SIG_SETMASK, &s->signal_mask, NULL);
     if (mono_now_ms() >= deadline) {
         return ETIME;
     }
@@ -110,7 +110,7 @@ int spawn_find_program(const char *name)
     return error;
 }
 
-int spawn_status(int error)
+int spawn_errno_to_exit_status(int error)
 {
     return error == ENOENT || error == ENOTDIR ? SPAWN_NOT_FOUND : SPAWN_NOT_RUNNABLE;
 }

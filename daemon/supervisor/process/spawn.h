@@ -14,24 +14,24 @@ struct spawn {
     char *const *argv;
     /* The mask that raftctl started with: signals that nohup or a shell's & blocked or ignored are
      * meant for the program. */
-    sigset_t mask;
+    sigset_t signal_mask;
     /* raftctl has a controlling terminal. The program then stays in raftctl's process group,
      * because only one group can use the terminal, and the rest of a pipeline or script needs it,
      * too. */
-    bool terminal;
+    bool has_terminal;
     /* If the program exits by itself with 0, the guardian waits for the descendants in its session
      * before it stops the others. */
-    bool is_job;
+    bool waits_for_descendants;
     /* raftctl's command line in memory, or NULL. See spawn_set_title(). */
     char *title;
     size_t title_size;
     /* Runs in the guardian if raftctl has died, when no process of the program is left. It has a
      * copy of raftctl's memory, but none of its descriptors, and no command line. May be NULL. */
-    void (*orphaned)(void *arg);
+    void (*on_raftctl_died)(void *arg);
     /* For a guardian without a program: kills what it guards instead, and returns false if nothing
      * is left. It is called repeatedly from the time of SIGKILL on, and may use only the memory
      * that pin.h lists. May be NULL. */
-    bool (*enforce)(void *arg);
+    bool (*kill_at_deadline)(void *arg);
     void *arg;
 };
 
@@ -40,7 +40,7 @@ struct spawn {
 void spawn_set_title(const struct spawn *s, const char *name);
 
 /* Closes this descriptor and all higher ones, also where close_range() is missing or forbidden. */
-void spawn_close_from(int first);
+void spawn_close_fds_from(int first);
 
 /* Makes the kernel kill this process when `parent` ends. Returns false if the parent has already
  * ended, so that no signal will come. */
@@ -56,6 +56,6 @@ int spawn_find_program(const char *name);
 
 /* The exit statuses for a program that cannot be executed, as env, nice and timeout give them. */
 enum { SPAWN_NOT_RUNNABLE = 126, SPAWN_NOT_FOUND = 127 };
-int spawn_status(int error);
+int spawn_errno_to_exit_status(int error);
 
 #endif

@@ -19,7 +19,7 @@ static bool set_up_subprocess(int socket)
     (void)prctl(PR_SET_PDEATHSIG, SIGCONT, 0, 0, 0);
     (void)dup2(socket, SUBPROCESS_SOCKET);
     (void)fcntl(SUBPROCESS_SOCKET, F_SETFD, FD_CLOEXEC);
-    spawn_close_from(SUBPROCESS_SOCKET + 1);
+    spawn_close_fds_from(SUBPROCESS_SOCKET + 1);
     const int null = open("/dev/null", O_RDWR | O_CLOEXEC);
     return dup2(null, STDIN_FILENO) >= 0 && dup2(null, STDOUT_FILENO) >= 0;
 }
@@ -51,7 +51,7 @@ void subprocess_send(const struct subprocess *a, const void *message, size_t siz
     (void)send(a->socket, message, size, MSG_NOSIGNAL | MSG_DONTWAIT);
 }
 
-int subprocess_next(const struct subprocess *a, void *message, size_t size)
+int subprocess_receive(const struct subprocess *a, void *message, size_t size)
 {
     const ssize_t n = a->pid ? recv(a->socket, message, size, MSG_DONTWAIT) : 0;
 
@@ -71,7 +71,7 @@ void subprocess_ask_to_exit(const struct subprocess *a)
 
 /* Kills and reaps the subprocess, if there is one. On a terminal it may be a child of the front
  * process (relay.h). The front never reaps it, so its id is still valid then. */
-void subprocess_end(struct subprocess *a)
+void subprocess_kill_and_reap(struct subprocess *a)
 {
     if (a->pid) {
         (void)kill(a->pid, SIGKILL);

@@ -24,8 +24,8 @@ void subprocess_send(const struct subprocess *a, const void *message,
                      size_t size); /* never waits */
 /* Receives the subprocess's next message without blocking. Returns 1 for a message, 0 if there is
  * none now, or -EPIPE if the subprocess has ended. */
-int subprocess_next(const struct subprocess *a, void *message, size_t size);
+int subprocess_receive(const struct subprocess *a, void *message, size_t size);
 void subprocess_ask_to_exit(const struct subprocess *a); /* asks it to finish its work and exit */
-void subprocess_end(struct subprocess *a);               /* kills and reaps it, if there is one */
+void subprocess_kill_and_reap(struct subprocess *a);     /* kills and reaps it, if there is one */
 
 #endif

@@ -11,18 +11,18 @@
 #include <stdint.h>
 
 struct check_rules {
-    uint64_t interval_ms, timeout_ms, start_ms;
-    uint64_t failures; /* consecutive failed checks after which the program has failed */
+    uint64_t interval_ms, timeout_ms, start_period_ms;
+    uint64_t failure_threshold; /* consecutive failed checks after which the program has failed */
 };
 extern const struct check_rules check_rules_default;
 
 struct check_plan {
     struct check_rules rules;
-    uint64_t began;     /* start time of the program */
-    uint64_t last_at;   /* the start of the last check, or of the program */
-    uint64_t before_at; /* the previous value of `last_at` */
-    uint64_t failures;  /* consecutive failed checks, not counting the start period */
-    uint64_t broke_at;  /* estimated time at which the program began to fail */
+    uint64_t program_started_at; /* start time of the program */
+    uint64_t last_check_at;      /* the start of the last check, or of the program */
+    uint64_t previous_check_at;  /* the previous value of `last_check_at` */
+    uint64_t failures;           /* consecutive failed checks, not counting the start period */
+    uint64_t failing_since;      /* estimated time at which the program began to fail */
     bool has_passed;
 };
 
@@ -36,7 +36,7 @@ enum check_plan_status {
 void check_plan_init(struct check_plan *p, const struct check_rules *rules, uint64_t now);
 uint64_t check_plan_next_at(const struct check_plan *p);
 /* Records that a check starts now, and returns the time at which the check has to be killed. */
-uint64_t check_plan_run(struct check_plan *p, uint64_t now);
+uint64_t check_plan_begin_check(struct check_plan *p, uint64_t now);
 enum check_plan_status check_plan_record_result(struct check_plan *p, bool has_passed);
 /* Returns for how many ms the check has been failing (at least 1), or 0 if it has no counted
  * failure. */

@@ -15,44 +15,48 @@ enum {
     LEAVE_MS = 1000,       /* timeout of a release if the lock is not held */
     ORPHAN_MS_MAX = 60000, /* limit of the guardian's attempts to release, for any TTL */
     NOTE_MS = 1000,        /* maximum time between two requests outside the queue */
-    START_MS = 250,        /* time between two requests of a standby with `follows_start` */
+    START_MS = 250,        /* time between two requests of a standby with `polls_holder_start` */
     REPLACED_MS = 100,     /* from SIGTERM to SIGKILL if the next holder may be starting */
 };
 
 /* ---- Requests ---- */
 
-static struct query next_request(const struct step *x)
+static struct raftd_query build_next_request(const struct step *x)
 {
-    const struct supervisor_settings *settings = &x->s->settings;
-    struct query q = {
-        .type = x->t->lease ? QUERY_ENTER_LOCK : QUERY_ADD_LEASE,
-        .lease = x->t->lease,
-        .ttl_ms = x->t->lease ? 0 : settings->ttl_ms,
-        .runs = x->t->runs && step_is_all_ready(x->t),
-        .stops = x->s->phase == PHASE_STOPPING && supervisor_has_started_program(x->s),
-        .has_paused = x->t->is_paused && x->s->phase == PHASE_ACTIVE,
-        .binds_to_cgroup = !x->t->has_escaped,
-        .is_check_failing = x->s->check_error[0] && !x->t->runs,
-        .is_proven = x->s->is_proven,
-        .is_tried = x->s->trial != TRIAL_OPEN,
-        .is_failing = x->t->failure == FAILURE_IS_TOLERATED && x->s->phase <= PHASE_ACTIVE,
-        .confirms = x->t->confirmed,
-        .is_stuck = x->t->stuck[0] != 0};
+    const struct supervisor_settings *settings = &x->supervisor->settings;
+    struct raftd_query q = {
+        .type = x->tenure->lease ? QUERY_ENTER_LOCK : QUERY_ADD_LEASE,
+        .lease = x->tenure->lease,
+        .ttl_ms = x->tenure->lease ? 0 : settings->ttl_ms,
+        .is_service_ready = x->tenure->has_become_ready && step_all_resources_ready(x->tenure),
+        .is_stopping =
+            x->supervisor->phase == PHASE_STOPPING && supervisor_has_started_program(x->supervisor),
+        .is_holder_paused = x->tenure->is_paused && x->supervisor->phase == PHASE_ACTIVE,
+        .binds_to_cgroup = !x->tenure->has_left_cgroup,
+        .is_check_failing = x->supervisor->check_error[0] && !x->tenure->has_become_ready,
+        .has_passed_as_standby = x->supervisor->has_passed_as_standby,
+        .has_failed_as_holder = x->supervisor->holder_turn != TRIAL_OPEN,
+        .is_failing_last_resort = x->tenure->check_failure == FAILURE_IS_TOLERATED &&
+                                  x->supervisor->phase <= PHASE_ACTIVE,
+        .confirmed_move_id = x->tenure->confirmed_move_id,
+        .is_stop_stuck = x->tenure->stuck_text[0] != 0};
 
-    q.has_failed = q.stops && x->t->ending != ENDING_RELEASED && x->t->ending != ENDING_STOPPED;
-    q.has_failed_check = q.stops && x->t->ending == ENDING_CHECK_FAILED;
-    q.type = x->t->entry_revision ? QUERY_HOLD_LOCK : q.type;
-    q.why = q.is_stuck           ? x->t->stuck
-            : q.is_check_failing ? x->s->check_error
-                                 : x->t->unready_reason;
-    q.public_reason = q.is_stuck           ? PUBLIC_WHY_STUCK
+    q.has_failed = q.is_stopping && x->tenure->release_cause != ENDING_RELEASED &&
+                   x->tenure->release_cause != ENDING_STOPPED;
+    q.has_failed_check = q.is_stopping && x->tenure->release_cause == ENDING_CHECK_FAILED;
+    q.type = x->tenure->entry_revision ? QUERY_HOLD_LOCK : q.type;
+    q.why_not_ready = q.is_stop_stuck      ? x->tenure->stuck_text
+                      : q.is_check_failing ? x->supervisor->check_error
+                                           : x->tenure->unready_reason;
+    q.public_reason = q.is_stop_stuck      ? PUBLIC_WHY_STUCK
                       : q.is_check_failing ? PUBLIC_WHY_CHECK
-                                           : x->t->public_unready_reason;
-    if (x->s->phase == PHASE_OUTSIDE && x->t->lease) {
+                                           : x->tenure->public_unready_reason;
+    if (x->supervisor->phase == PHASE_OUTSIDE && x->tenure->lease) {
         q.type = QUERY_NOTE_LOCK;
-        q.is_stuck = x->s->leftover[0] != 0;
-        q.why = q.is_stuck ? x->s->leftover : x->s->unfit;
-        q.public_reason = q.is_stuck ? PUBLIC_WHY_STUCK : x->s->public_unfit;
+        q.is_stop_stuck = x->supervisor->stuck_unit_text[0] != 0;
+        q.why_not_ready =
+            q.is_stop_stuck ? x->supervisor->stuck_unit_text : x->supervisor->unfit_text;
+        q.public_reason = q.is_stop_stuck ? PUBLIC_WHY_STUCK : x->supervisor->public_unfit_text;
     }
     for (uint32_t i = 0; i < settings->resources_count; i++) { /* S5 */
         q.binds_to_cgroup = q.binds_to_cgroup && !settings->resources[i].survives_cgroup;
@@ -63,49 +67,51 @@ static struct query next_request(const struct step *x)
 
 /* Returns the next request for reporting a stuck resource after the lock was lost (S6). It uses a
  * new lease, because renewing the lost one would keep the next holder waiting. */
-static struct query alarm_request(const struct step *x)
+static struct raftd_query build_stuck_alarm_request(const struct step *x)
 {
-    const uint64_t lease = x->t->alarm_lease;
+    const uint64_t lease = x->tenure->stuck_alarm_lease;
 
-    return (struct query){.type = lease ? QUERY_NOTE_LOCK : QUERY_ADD_LEASE,
-                          .lease = lease,
-                          .ttl_ms = lease ? 0 : x->s->settings.ttl_ms,
-                          .is_stuck = lease != 0,
-                          .why = lease ? x->t->stuck : "",
-                          .public_reason = PUBLIC_WHY_STUCK};
+    return (struct raftd_query){.type = lease ? QUERY_NOTE_LOCK : QUERY_ADD_LEASE,
+                                .lease = lease,
+                                .ttl_ms = lease ? 0 : x->supervisor->settings.ttl_ms,
+                                .is_stop_stuck = lease != 0,
+                                .why_not_ready = lease ? x->tenure->stuck_text : "",
+                                .public_reason = PUBLIC_WHY_STUCK};
 }
 
 static void send_request(const struct step *x)
 {
-    if (supervisor_raises_alarm(x->s)) {
-        step_send(x, alarm_request(x));
+    if (supervisor_is_lost_and_stuck(x->supervisor)) {
+        step_send_query(x, build_stuck_alarm_request(x));
         return;
     }
-    if (x->s->has_stream && !x->t->lease) { /* the stream is about a lease that is gone */
+    if (x->supervisor->has_watch_stream &&
+        !x->tenure->lease) { /* the stream is about a lease that is gone */
         step_disconnect(x);
         step_connect(x);
         return;
     }
     /* the answer to the new value may be lost */
-    if (!x->s->has_stream && x->t->value == VALUE_IS_SENT) {
-        x->t->value = VALUE_IS_NEW;
+    if (!x->supervisor->has_watch_stream && x->tenure->value_update == VALUE_IS_SENT) {
+        x->tenure->value_update = VALUE_IS_NEW;
     }
-    if (x->t->failure == FAILURE_IS_NEW) {
-        x->t->failure = FAILURE_IS_SENT;
+    if (x->tenure->check_failure == FAILURE_IS_NEW) {
+        x->tenure->check_failure = FAILURE_IS_SENT;
     }
-    step_send(x, next_request(x));
-    if (x->t->entry_revision && !x->s->has_stream) {
-        step_send(x, (struct query){.type = QUERY_WATCH_HOLDER, .lease = x->t->lease});
-        x->s->has_stream = true;
+    step_send_query(x, build_next_request(x));
+    if (x->tenure->entry_revision && !x->supervisor->has_watch_stream) {
+        step_send_query(
+            x, (struct raftd_query){.type = QUERY_WATCH_HOLDER, .lease = x->tenure->lease});
+        x->supervisor->has_watch_stream = true;
     }
 }
 
 /* ---- Answers. Each handler returns what the answer means for the claim ---- */
 
-static enum deadline_decision handle_lease(const struct step *x)
+static enum deadline_decision handle_lease_granted(const struct step *x)
 {
-    const struct query_answer *a = &x->in->answer;
-    uint64_t *ttl_ms = &x->s->settings.ttl_ms;
+    const struct query_answer *a = &x->event->answer;
+    uint64_t *ttl_ms = &x->supervisor->settings.ttl_ms;
 
     if (a->ttl_ms >= *ttl_ms + 1000) { /* raftd has raised the TTL, and not just rounded it up */
         STEP_NOTE(
@@ -114,42 +120,42 @@ static enum deadline_decision handle_lease(const struct step *x)
             "one, lower election_timeout in [raft] on all members to a quarter of it",
             human_duration_text(a->ttl_ms).text, human_duration_text(*ttl_ms).text);
     }
-    x->t->lease = a->lease;
+    x->tenure->lease = a->lease;
     *ttl_ms = a->ttl_ms ? a->ttl_ms : *ttl_ms;
-    deadline_skip_answer(&x->t->deadline);
+    deadline_skip_answer(&x->tenure->deadline);
     return DEADLINE_NONE;
 }
 
 static enum deadline_decision handle_queue_entry(const struct step *x)
 {
     standing_record_drain_and_pause(x);
-    x->t->entry_revision = x->s->is_drained ? 0 : x->in->answer.revision;
-    x->t->fit_since = x->now;
-    deadline_skip_answer(&x->t->deadline);
+    x->tenure->entry_revision = x->supervisor->is_drained ? 0 : x->event->answer.revision;
+    x->tenure->fit_since = x->now;
+    deadline_skip_answer(&x->tenure->deadline);
     return DEADLINE_NONE;
 }
 
-static mono_ms next_note_at(const struct step *x)
+static mono_ms next_status_record_at(const struct step *x)
 {
-    return x->now + min_u64(x->s->settings.ttl_ms / 4, NOTE_MS);
+    return x->now + min_u64(x->supervisor->settings.ttl_ms / 4, NOTE_MS);
 }
 
 /* Handles the answer to `note-lock`, and schedules the next request. A refusal is ignored, because
  * the status record is only informational. */
 static enum deadline_decision handle_status_record(const struct step *x)
 {
-    if (!x->in->trouble.code) {
+    if (!x->event->error.code) {
         standing_record_drain_and_pause(x);
     }
-    x->t->deadline.open = false;
-    deadline_ask_by(&x->t->deadline, next_note_at(x));
+    x->tenure->deadline.is_request_pending = false;
+    deadline_renew_by(&x->tenure->deadline, next_status_record_at(x));
     return DEADLINE_NONE;
 }
 
-static enum deadline_decision handle_move(const struct step *x)
+static enum deadline_decision handle_move_answer(const struct step *x)
 {
-    if (x->in->trouble.code) {
-        STEP_NOTE(x, "the lock does not move to this member: %s", x->in->trouble.text);
+    if (x->event->error.code) {
+        STEP_NOTE(x, "the lock does not move to this member: %s", x->event->error.text);
     }
     return DEADLINE_NONE;
 }
@@ -158,13 +164,14 @@ static enum deadline_decision handle_move(const struct step *x)
  * renewals, because a cluster with full disks renews leases, but refuses writes. */
 static void send_new_value(const struct step *x)
 {
-    struct query q = next_request(x);
+    struct raftd_query q = build_next_request(x);
 
-    if (x->t->value == VALUE_IS_NEW && x->s->phase < PHASE_STOPPING && !x->t->deadline.lost &&
-        !x->t->is_asked && !x->s->is_drained) {
+    if (x->tenure->value_update == VALUE_IS_NEW && x->supervisor->phase < PHASE_STOPPING &&
+        !x->tenure->deadline.is_claim_lost && !x->tenure->is_asked_to_step_down &&
+        !x->supervisor->is_drained) {
         q.type = QUERY_SET_VALUE;
-        step_send(x, q);
-        x->t->value = VALUE_IS_SENT;
+        step_send_query(x, q);
+        x->tenure->value_update = VALUE_IS_SENT;
     }
 }
 
@@ -172,20 +179,20 @@ static void send_new_value(const struct step *x)
  * the holder as starting until its next renewal. */
 static enum deadline_decision handle_value_stored(const struct step *x)
 {
-    struct tenure *t = x->t;
+    struct tenure *t = x->tenure;
 
-    if (x->in->trouble.code || x->in->answer.is_drained) {
-        if (x->in->trouble.code && !t->is_value_refused) {
-            STEP_WARN(x, "the new value is not stored yet: %s", x->in->trouble.text);
+    if (x->event->error.code || x->event->answer.is_drained) {
+        if (x->event->error.code && !t->is_value_refused) {
+            STEP_WARN(x, "the new value is not stored yet: %s", x->event->error.text);
         }
         t->is_value_refused = true;
-        t->value = VALUE_IS_NEW;
+        t->value_update = VALUE_IS_NEW;
         return DEADLINE_NONE;
     }
     t->is_value_refused = false;
-    t->value = t->value == VALUE_IS_SENT ? VALUE_IS_SET : t->value;
-    t->entry_revision = t->entry_revision ? x->in->answer.revision : 0;
-    deadline_ask_now(&t->deadline);
+    t->value_update = t->value_update == VALUE_IS_SENT ? VALUE_IS_SET : t->value_update;
+    t->entry_revision = t->entry_revision ? x->event->answer.revision : 0;
+    deadline_renew_now(&t->deadline);
     return DEADLINE_NONE;
 }
 
@@ -193,10 +200,10 @@ static enum deadline_decision handle_value_stored(const struct step *x)
  * then comes soon, even if a stop has already begun. An evicted holder keeps its deadline. */
 static void shorten_deadline(const struct step *x)
 {
-    struct deadline *d = &x->t->deadline;
+    struct deadline *d = &x->tenure->deadline;
 
-    if (!x->in->answer.is_evicted) {
-        x->t->is_replaced = true;
+    if (!x->event->answer.is_evicted) {
+        x->tenure->is_replaced = true;
         d->ends_at = mono_earlier(d->ends_at, x->now + REPLACED_MS + deadline_margin_ms(d));
     }
 }
@@ -204,53 +211,53 @@ static void shorten_deadline(const struct step *x)
 /* Handles the loss of the lease or key. A holder loses its claim, and a waiting candidate rejoins
  * the queue in last place. The candidate first tries its old lease, because a transfer that skips
  * it removes only its key. */
-static enum deadline_decision handle_loss(const struct step *x, const char *why)
+static enum deadline_decision handle_lease_or_key_loss(const struct step *x, const char *why)
 {
-    struct tenure *t = x->t;
+    struct tenure *t = x->tenure;
 
-    STEP_PRINT(x->s->where, "%s", why);
+    STEP_PRINT(x->supervisor->holder_description, "%s", why);
     deadline_skip_answer(&t->deadline);
     if (t->deadline.fence) {
-        deadline_lose(&t->deadline);
+        deadline_mark_claim_lost(&t->deadline);
         shorten_deadline(x);
         return DEADLINE_LOST;
     }
     t->lease = t->entry_revision ? t->lease : 0;
     t->entry_revision = 0;
-    x->s->has_to_wait = false;
+    x->supervisor->is_claim_denied = false;
     return DEADLINE_NONE;
 }
 
-static enum deadline_decision handle_claim(const struct step *x)
+static enum deadline_decision handle_hold_lock_answer(const struct step *x)
 {
-    const struct query_answer *a = &x->in->answer;
-    struct tenure *t = x->t;
+    const struct query_answer *a = &x->event->answer;
+    struct tenure *t = x->tenure;
 
     if (t->deadline.fence && a->cluster_id && strcmp(a->cluster_id, t->cluster_id) != 0) {
         /* a restored backup has the lease, too */
-        return handle_loss(x, "raftd is in another cluster now");
+        return handle_lease_or_key_loss(x, "raftd is in another cluster now");
     }
-    if (x->s->phase < PHASE_STOPPING) {
-        t->deadline.grace_ms = x->s->settings.grace_ms;
+    if (x->supervisor->phase < PHASE_STOPPING) {
+        t->deadline.grace_ms = x->supervisor->settings.grace_ms;
     }
     const enum deadline_decision decision = step_apply_claim(x);
-    if (decision == DEADLINE_LOST && !(a->holds && a->fence == t->deadline.fence)) {
+    if (decision == DEADLINE_LOST && !(a->holds_claim && a->fence == t->deadline.fence)) {
         shorten_deadline(x);
     }
-    if (t->runs && a->holds && a->is_awaited && !t->is_awaited) {
-        deadline_ask_now(&t->deadline);
+    if (t->has_become_ready && a->holds_claim && a->is_start_awaited && !t->is_start_awaited) {
+        deadline_renew_now(&t->deadline);
     }
-    t->is_asked = a->holds && a->is_asked;
-    t->is_awaited = a->holds && a->is_awaited;
-    t->is_served_elsewhere = !a->holds && a->is_served_elsewhere;
+    t->is_asked_to_step_down = a->holds_claim && a->is_asked_to_step_down;
+    t->is_start_awaited = a->holds_claim && a->is_start_awaited;
+    t->is_served_elsewhere = !a->holds_claim && a->is_served_elsewhere;
     t->attach_timeouts = max_u64(t->attach_timeouts, a->attach_timeouts);
-    x->s->is_taken = !a->holds;
-    deadline_keep_alive(&t->deadline, a->remaining_ms, x->now);
+    x->supervisor->is_held_by_other = !a->holds_claim;
+    deadline_schedule_renewal(&t->deadline, a->remaining_ms, x->now);
     /* the stream does not report the end of the start */
-    if (x->s->settings.follows_start && !a->holds && a->is_awaited) {
-        deadline_ask_by(&t->deadline, x->now + START_MS);
+    if (x->supervisor->settings.polls_holder_start && !a->holds_claim && a->is_start_awaited) {
+        deadline_renew_by(&t->deadline, x->now + START_MS);
     }
-    STEP_PRINT(x->s->where, "%s", a->where);
+    STEP_PRINT(x->supervisor->holder_description, "%s", a->holder_description);
     standing_handle_answer(x);
     send_new_value(x);
     return decision;
@@ -262,13 +269,14 @@ static enum deadline_decision handle_claim(const struct step *x)
  * report the next holder. */
 static enum deadline_decision handle_stream_message(const struct step *x)
 {
-    const struct deadline *d = &x->t->deadline;
+    const struct deadline *d = &x->tenure->deadline;
 
-    if (d->lost && d->fence && x->in->answer.fence > d->fence) {
+    if (d->is_claim_lost && d->fence && x->event->answer.fence > d->fence) {
         shorten_deadline(x);
     }
-    x->s->has_stream = x->in->answer.has_more;
-    deadline_ask_by(&x->t->deadline, x->s->has_stream ? 0 : x->now + RETRY_MS);
+    x->supervisor->has_watch_stream = x->event->answer.has_more;
+    deadline_renew_by(&x->tenure->deadline,
+                      x->supervisor->has_watch_stream ? 0 : x->now + RETRY_MS);
     return DEADLINE_NONE;
 }
 
@@ -276,27 +284,28 @@ static enum deadline_decision handle_stream_message(const struct step *x)
  * repeated at the usual interval. */
 static void handle_alarm_answer(const struct step *x)
 {
-    const int refusal = x->in->trouble.code;
-    const bool is_granted = !refusal && x->in->answer.to == QUERY_ADD_LEASE;
+    const int refusal = x->event->error.code;
+    const bool is_granted = !refusal && x->event->answer.query_type == QUERY_ADD_LEASE;
 
     if (is_granted || refusal == -RD_ENO_LEASE) {
-        x->t->alarm_lease = is_granted ? x->in->answer.lease : 0;
+        x->tenure->stuck_alarm_lease = is_granted ? x->event->answer.lease : 0;
     }
-    x->t->alarm.open = false;
-    deadline_ask_by(&x->t->alarm, is_granted ? 0 : next_note_at(x));
+    x->tenure->stuck_alarm.is_request_pending = false;
+    deadline_renew_by(&x->tenure->stuck_alarm, is_granted ? 0 : next_status_record_at(x));
 }
 
 static bool handle_answer(const struct step *x, enum deadline_decision *out)
 {
     static enum deadline_decision (*const handlers[])(const struct step *) = {
-        [QUERY_ADD_LEASE] = handle_lease,         [QUERY_ENTER_LOCK] = handle_queue_entry,
-        [QUERY_HOLD_LOCK] = handle_claim,         [QUERY_WATCH_HOLDER] = handle_stream_message,
-        [QUERY_NOTE_LOCK] = handle_status_record, [QUERY_MOVE_LOCK] = handle_move,
+        [QUERY_ADD_LEASE] = handle_lease_granted,    [QUERY_ENTER_LOCK] = handle_queue_entry,
+        [QUERY_HOLD_LOCK] = handle_hold_lock_answer, [QUERY_WATCH_HOLDER] = handle_stream_message,
+        [QUERY_NOTE_LOCK] = handle_status_record,    [QUERY_MOVE_LOCK] = handle_move_answer,
         [QUERY_SET_VALUE] = handle_value_stored};
-    const enum query_type to = x->in->answer.to;
-    const struct trouble *refusal = &x->in->trouble;
+    const enum query_type to = x->event->answer.query_type;
+    const struct error_details *refusal = &x->event->error;
 
-    if (supervisor_raises_alarm(x->s) && (to == QUERY_ADD_LEASE || to == QUERY_NOTE_LOCK)) {
+    if (supervisor_is_lost_and_stuck(x->supervisor) &&
+        (to == QUERY_ADD_LEASE || to == QUERY_NOTE_LOCK)) {
         handle_alarm_answer(x);
         return true;
     }
@@ -304,7 +313,7 @@ static bool handle_answer(const struct step *x, enum deadline_decision *out)
         to == QUERY_SET_VALUE || (to == QUERY_NOTE_LOCK && refusal->code != -RD_ENO_LEASE)) {
         *out = handlers[to](x);
     } else if (refusal->code == -RD_ENO_LEASE) {
-        *out = handle_loss(x, refusal->text);
+        *out = handle_lease_or_key_loss(x, refusal->text);
     } else {
         return false;
     }
@@ -315,17 +324,17 @@ static bool handle_answer(const struct step *x, enum deadline_decision *out)
 
 static uint64_t release_timeout_ms(const struct step *x)
 {
-    if (x->t->is_orphan) {
-        return min_u64(x->s->settings.ttl_ms, ORPHAN_MS_MAX);
+    if (x->tenure->has_raftctl_died) {
+        return min_u64(x->supervisor->settings.ttl_ms, ORPHAN_MS_MAX);
     }
-    return x->t->deadline.fence && !x->t->deadline.lost ? RELEASE_MS : LEAVE_MS;
+    return x->tenure->deadline.fence && !x->tenure->deadline.is_claim_lost ? RELEASE_MS : LEAVE_MS;
 }
 
-static bool give_up(const struct step *x, const char *why)
+static bool give_up_release(const struct step *x, const char *why)
 {
-    if (x->t->entry_revision && !x->t->deadline.lost) {
+    if (x->tenure->entry_revision && !x->tenure->deadline.is_claim_lost) {
         STEP_WARN(x, "the next holder may have to wait until lease %" PRIx64 " expires: %s",
-                  x->t->lease, why);
+                  x->tenure->lease, why);
     }
     return true;
 }
@@ -335,61 +344,66 @@ static bool give_up(const struct step *x, const char *why)
  * later lease with the same id does not have. */
 static bool send_release(const struct step *x)
 {
-    struct tenure *t = x->t;
+    struct tenure *t = x->tenure;
 
     if (x->now >= t->release_by) {
-        STEP_PRINT(x->s->link_error, "raftd at %s did not answer in time", x->s->settings.socket);
-        return give_up(x, x->s->link_error);
+        STEP_PRINT(x->supervisor->link_error, "raftd at %s did not answer in time",
+                   x->supervisor->settings.socket);
+        return give_up_release(x, x->supervisor->link_error);
     }
-    if (x->s->link == LINK_CLOSED && x->now >= x->s->retry.at) {
+    if (x->supervisor->link == LINK_CLOSED && x->now >= x->supervisor->reconnect_backoff.at) {
         step_connect(x);
-    } else if (x->s->link == LINK_OPEN && !t->has_sent_release) {
-        if (t->alarm_lease) { /* only the answer to the last removal is reported */
-            step_send(x, (struct query){.type = QUERY_REMOVE_LEASE, .lease = t->alarm_lease});
+    } else if (x->supervisor->link == LINK_OPEN && !t->has_sent_release) {
+        if (t->stuck_alarm_lease) { /* only the answer to the last removal is reported */
+            step_send_query(
+                x, (struct raftd_query){.type = QUERY_REMOVE_LEASE, .lease = t->stuck_alarm_lease});
         }
-        step_send(x, (struct query){.type = QUERY_REMOVE_LEASE,
+        step_send_query(
+            x, (struct raftd_query){.type = QUERY_REMOVE_LEASE,
                                     .lease = t->lease,
-                                    .only_if_revision = t->is_orphan ? t->entry_revision : 0,
-                                    .ending = t->ending,
+                                    .only_if_revision = t->has_raftctl_died ? t->entry_revision : 0,
+                                    .release_cause = t->release_cause,
                                     .was_killed = t->was_killed});
     }
     return false;
 }
 
-static bool release(const struct step *x)
+static bool advance_release(const struct step *x)
 {
-    const struct trouble *trouble = &x->in->trouble;
-    const bool is_answer = x->in->type == EVENT_ANSWER && x->in->answer.to == QUERY_REMOVE_LEASE;
+    const struct error_details *trouble = &x->event->error;
+    const bool is_answer =
+        x->event->type == EVENT_ANSWER && x->event->answer.query_type == QUERY_REMOVE_LEASE;
 
-    if (!x->t->release_by) {
-        x->t->release_by = x->now + release_timeout_ms(x);
-        x->s->retry.at = x->now;
-        return !x->t->lease || send_release(x);
+    if (!x->tenure->release_by) {
+        x->tenure->release_by = x->now + release_timeout_ms(x);
+        x->supervisor->reconnect_backoff.at = x->now;
+        return !x->tenure->lease || send_release(x);
     }
-    if (!is_answer && x->in->type != EVENT_LINK_DOWN) {
+    if (!is_answer && x->event->type != EVENT_LINK_DOWN) {
         return send_release(x);
     }
     if (!trouble->code || trouble->code == -RD_ENO_LEASE) {
         return true;
     }
     step_disconnect(x);
-    const mono_ms next = retry_later(&x->s->retry, x->now, RETRY_MS, RETRY_MS);
-    return (!trouble->is_transient || next >= x->t->release_by) && give_up(x, trouble->text);
+    const mono_ms next = retry_later(&x->supervisor->reconnect_backoff, x->now, RETRY_MS, RETRY_MS);
+    return (!trouble->is_transient || next >= x->tenure->release_by) &&
+           give_up_release(x, trouble->text);
 }
 
 const struct claim_kind claim_of_lock = {
     .send_request = send_request,
     .handle_answer = handle_answer,
-    .release = release,
+    .release = advance_release,
     .survives_disconnect = true,
-    .lost_code = -RD_ENO_LEASE,
-    .moved_code = -RD_ETRANSFER,
+    .lost_error_code = -RD_ENO_LEASE,
+    .moved_error_code = -RD_ETRANSFER,
     .retry_ms_max = RETRY_MS,
     .noun = "the lock",
     .held_text = "the lock is acquired",
     .not_held_text = "the lock is not acquired",
     .step_down_text = "its holder was asked to step down",
     .no_answer_text = "no answer has come; raftctl status shows whether there is a leader",
-    .diagnosis = ", so it has no quorum or hangs",
-    .length_setting = "--ttl",
+    .no_answer_explanation = ", so it has no quorum or hangs",
+    .duration_setting_name = "--ttl",
 };

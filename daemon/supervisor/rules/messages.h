@@ -22,7 +22,7 @@ void messages_print_waiting(const struct step *x); /* prints each reason only on
 void messages_print_start(const struct step *x);   /* announces the start of the program */
 
 /* These functions set the supervisor's outcome: its exit status and message. */
-void outcome_set_error(const struct step *x, const struct trouble *trouble);
+void outcome_set_error(const struct step *x, const struct error_details *trouble);
 void outcome_set_wait_timeout(const struct step *x);
 /* Sets the outcome to say how and why the claim has ended. If `why` is NULL, raftd has not renewed
  * the claim in time. */

@@ -33,13 +33,13 @@ enum probe_reply {
 
 enum probe_round_result { PROBE_ROUND_NO_HOST, PROBE_ROUND_UNCLEAR, PROBE_ROUND_HOST };
 
-struct probe_round {         /* the state of probing one address; starts as all zeros */
-    struct mac asked;        /* the MAC in the last reply */
-    struct mac responder;    /* the MAC that messages name */
-    bool has_unicast_probes; /* the round has the probe to `asked`, and the decoys */
-    bool pings;              /* the round has a ping */
-    uint32_t answers;        /* this field and the next three apply to the current round */
-    bool has_own, has_proof, has_second_mac;
+struct probe_round {               /* the state of probing one address; starts as all zeros */
+    struct mac unicast_target_mac; /* the MAC in the last reply */
+    struct mac responder;          /* the MAC that messages name */
+    bool has_unicast_probes; /* the round has the probe to `unicast_target_mac`, and the decoys */
+    bool sends_ping;         /* the round has a ping */
+    uint32_t reply_count;    /* this field and the next three apply to the current round */
+    bool has_own_mac_reply, has_proof_of_host, has_second_mac;
 };
 
 void probe_round_add_reply(struct probe_round *h, enum probe_reply reply, struct mac from);

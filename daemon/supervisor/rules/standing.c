@@ -15,29 +15,30 @@ enum {
 
 void standing_record_drain_and_pause(const struct step *x)
 {
-    const struct query_answer *a = &x->in->answer;
+    const struct query_answer *a = &x->event->answer;
 
-    x->s->is_drained = a->is_drained;
-    x->s->is_paused_here = a->is_paused_here;
-    STEP_PRINT(x->s->paused, "%s", a->pause ? a->pause : "");
+    x->supervisor->is_drained = a->is_drained;
+    x->supervisor->is_paused_here = a->is_paused_here;
+    STEP_PRINT(x->supervisor->pause_description, "%s",
+               a->pause_description ? a->pause_description : "");
 }
 
 bool standing_is_paused_elsewhere(const struct supervisor *s)
 {
-    return s->paused[0] && !s->is_paused_here;
+    return s->pause_description[0] && !s->is_paused_here;
 }
 
 const char *standing_why_drained(const struct supervisor *s)
 {
-    return standing_is_paused_elsewhere(s) ? s->paused
+    return standing_is_paused_elsewhere(s) ? s->pause_description
                                            : "this member is drained. raftctl undrain ends that";
 }
 
 static void record_check_passed(const struct step *x, bool is_proof)
 {
-    if (is_proof && !x->s->is_proven) {
-        x->s->is_proven = true;
-        deadline_ask_now(&x->t->deadline);
+    if (is_proof && !x->supervisor->has_passed_as_standby) {
+        x->supervisor->has_passed_as_standby = true;
+        deadline_renew_now(&x->tenure->deadline);
     }
 }
 
@@ -45,73 +46,75 @@ static void record_check_passed(const struct step *x, bool is_proof)
  * raftd at once. */
 static void record_check_result(const struct step *x)
 {
-    struct supervisor *s = x->s;
-    const char *check_error = x->in->check_error ? x->in->check_error : "";
+    struct supervisor *s = x->supervisor;
+    const char *check_error = x->event->check_error ? x->event->check_error : "";
 
-    record_check_passed(x, x->in->has_passed);
+    record_check_passed(x, x->event->has_check_passed);
     if (strncmp(check_error, s->check_error, sizeof s->check_error - 1) != 0) {
         STEP_PRINT(s->check_error, "%s", check_error);
         s->has_printed_check_error &= check_error[0] != 0;
-        x->t->fit_since = x->now;
-        deadline_ask_now(&x->t->deadline);
+        x->tenure->fit_since = x->now;
+        deadline_renew_now(&x->tenure->deadline);
     }
 }
 
-void standing_end_trial(const struct step *x)
+void standing_mark_turn_failed(const struct step *x)
 {
-    const bool is_refuted =
-        x->s->trial == TRIAL_REFUTED || (!x->t->ran_at && !x->s->check_error[0]);
+    const bool is_refuted = x->supervisor->holder_turn == TRIAL_REFUTED ||
+                            (!x->tenure->became_ready_at && !x->supervisor->check_error[0]);
 
-    x->s->trial = is_refuted ? TRIAL_REFUTED : TRIAL_FAILED;
+    x->supervisor->holder_turn = is_refuted ? TRIAL_REFUTED : TRIAL_FAILED;
 }
 
-void standing_open_trial(const struct step *x)
+void standing_allow_new_turn(const struct step *x)
 {
-    x->t->failure = FAILURE_NONE;
-    if (x->s->trial) {
-        x->s->trial = TRIAL_OPEN;
-        x->t->better_candidate_since = 0;
-        deadline_ask_now(&x->t->deadline);
+    x->tenure->check_failure = FAILURE_NONE;
+    if (x->supervisor->holder_turn) {
+        x->supervisor->holder_turn = TRIAL_OPEN;
+        x->tenure->better_candidate_since = 0;
+        deadline_renew_now(&x->tenure->deadline);
     }
 }
 
 /* Gives this host another turn as a holder when its check recovers. A host that --ready has kept
  * out of the queue also gets one, because it has to leave again if the check fails. */
-static void reopen_trial_on_recovery(const struct step *x)
+static void allow_turn_on_recovery(const struct step *x)
 {
-    struct supervisor *s = x->s;
+    struct supervisor *s = x->supervisor;
 
-    if (s->trial == TRIAL_REFUTED && x->in->has_failed) {
-        s->trial = TRIAL_FAILED;
+    if (s->holder_turn == TRIAL_REFUTED && x->event->has_check_failed) {
+        s->holder_turn = TRIAL_FAILED;
     }
-    if ((s->trial == TRIAL_FAILED && x->in->has_passed) ||
-        (s->settings.has_ready && x->in->fitness.status == FITNESS_UNFIT)) {
-        standing_open_trial(x);
+    if ((s->holder_turn == TRIAL_FAILED && x->event->has_check_passed) ||
+        (s->settings.has_ready_script && x->event->fitness.status == FITNESS_UNFIT)) {
+        standing_allow_new_turn(x);
     }
 }
 
 /* Records what fails to stop on this host, and reports a change to raftd at once (S6). */
-static void record_leftover(const struct step *x)
+static void record_stuck_unit(const struct step *x)
 {
-    const char *leftover = x->in->leftover ? x->in->leftover : "";
+    const char *leftover = x->event->stuck_unit_text ? x->event->stuck_unit_text : "";
 
-    if (strncmp(leftover, x->s->leftover, sizeof x->s->leftover - 1) != 0) {
-        STEP_PRINT(x->s->leftover, "%s", leftover);
-        deadline_ask_now(&x->t->deadline);
+    if (strncmp(leftover, x->supervisor->stuck_unit_text,
+                sizeof x->supervisor->stuck_unit_text - 1) != 0) {
+        STEP_PRINT(x->supervisor->stuck_unit_text, "%s", leftover);
+        deadline_renew_now(&x->tenure->deadline);
     }
 }
 
 /* Confirms to raftd that this standby can take a planned move, once its fresh check has passed
  * (A10). A host that has got no answer is unfit, and confirms nothing. */
-static void confirm_choice(const struct step *x)
+static void confirm_planned_move(const struct step *x)
 {
-    struct supervisor *s = x->s;
+    struct supervisor *s = x->supervisor;
 
-    if (s->consulted != s->consultation && x->in->consulted == s->consultation &&
-        x->in->fitness.status == FITNESS_FIT) {
-        s->consulted = s->consultation;
-        x->t->confirmed = x->t->choice;
-        deadline_ask_now(&x->t->deadline);
+    if (s->answered_consultation != s->consultation_number &&
+        x->event->answered_consultation == s->consultation_number &&
+        x->event->fitness.status == FITNESS_FIT) {
+        s->answered_consultation = s->consultation_number;
+        x->tenure->confirmed_move_id = x->tenure->planned_move_id;
+        deadline_renew_now(&x->tenure->deadline);
     }
 }
 
@@ -119,97 +122,101 @@ static void confirm_choice(const struct step *x)
  * lock at once. */
 static void record_leadership(const struct step *x)
 {
-    if (x->t->leads != x->in->leads) {
-        x->t->leads = x->in->leads;
-        x->t->request = (struct retry){0};
-        deadline_ask_now(&x->t->deadline);
+    if (x->tenure->is_member_leader != x->event->is_member_leader) {
+        x->tenure->is_member_leader = x->event->is_member_leader;
+        x->tenure->move_backoff = (struct retry){0};
+        deadline_renew_now(&x->tenure->deadline);
     }
 }
 
-struct fitness standing_handle_fitness(const struct step *x)
+struct host_fitness standing_handle_fitness(const struct step *x)
 {
-    struct supervisor *s = x->s;
+    struct supervisor *s = x->supervisor;
 
     record_check_result(x);
     record_leadership(x);
-    reopen_trial_on_recovery(x);
-    record_leftover(x);
-    confirm_choice(x);
-    s->pause.at = x->now < s->pause.at ? s->pause.at : 0;
+    allow_turn_on_recovery(x);
+    record_stuck_unit(x);
+    confirm_planned_move(x);
+    s->failure_backoff.at = x->now < s->failure_backoff.at ? s->failure_backoff.at : 0;
     if (s->is_drained) {
-        return (struct fitness){.status = FITNESS_UNFIT, .why = standing_why_drained(s)};
+        return (struct host_fitness){.status = FITNESS_UNFIT, .why = standing_why_drained(s)};
     }
-    if (x->in->fitness.status != FITNESS_UNFIT && s->pause.at) {
-        return (struct fitness){FITNESS_UNFIT, s->unfit, s->public_unfit};
+    if (x->event->fitness.status != FITNESS_UNFIT && s->failure_backoff.at) {
+        return (struct host_fitness){FITNESS_UNFIT, s->unfit_text, s->public_unfit_text};
     }
-    return x->in->fitness;
+    return x->event->fitness;
 }
 
-static void record_choice(const struct step *x)
+static void record_chosen_for_move(const struct step *x)
 {
-    if (x->in->answer.choice > x->t->choice) {
-        x->t->choice = x->in->answer.choice;
-        x->s->consultation++;
+    if (x->event->answer.planned_move_id > x->tenure->planned_move_id) {
+        x->tenure->planned_move_id = x->event->answer.planned_move_id;
+        x->supervisor->consultation_number++;
     }
 }
 
 /* Starts a consultation of the provider if one is needed, and returns true until it has ended. It
  * precedes the request for the lock, because this host could not confirm a choice while its own
  * request is pending (A10). */
-static bool awaits_provider(const struct step *x)
+static bool awaits_retest_before_move(const struct step *x)
 {
-    if (x->s->settings.consults && !x->t->has_consulted) {
-        x->t->has_consulted = true;
-        x->s->consultation++;
+    if (x->supervisor->settings.retests_before_move && !x->tenure->has_begun_retest) {
+        x->tenure->has_begun_retest = true;
+        x->supervisor->consultation_number++;
     }
-    return x->s->consulted != x->s->consultation;
+    return x->supervisor->answered_consultation != x->supervisor->consultation_number;
 }
 
 /* Requests a move of the lock to this member. Returns false if the provider has to answer first. */
 static bool ask_for_lock(const struct step *x, const char *why)
 {
-    if (awaits_provider(x)) {
+    if (awaits_retest_before_move(x)) {
         return false;
     }
     STEP_NOTE(x, "this member %s, so it asks for the lock", why);
-    step_send(x, (struct query){
-                     .type = QUERY_MOVE_LOCK, .lease = x->t->lease, .fence = x->in->answer.fence});
+    step_send_query(x, (struct raftd_query){.type = QUERY_MOVE_LOCK,
+                                            .lease = x->tenure->lease,
+                                            .fence = x->event->answer.fence});
     return true;
 }
 
 /* Moves a lock that follows the leader to this member, if it leads. This is a planned move, so the
  * previous holder has not failed. raftd may refuse, and the request is then repeated with a
  * back-off. */
-static void follow_leader(const struct step *x)
+static void request_lock_if_leader(const struct step *x)
 {
-    const struct query_answer *a = &x->in->answer;
-    struct tenure *t = x->t;
+    const struct query_answer *a = &x->event->answer;
+    struct tenure *t = x->tenure;
 
-    if (!t->leads || a->holds || a->is_asked || x->s->phase != PHASE_WAITING) {
-        t->has_consulted = false;
+    if (!t->is_member_leader || a->holds_claim || a->is_asked_to_step_down ||
+        x->supervisor->phase != PHASE_WAITING) {
+        t->has_begun_retest = false;
         return;
     }
-    if (x->now >= t->request.at) {
+    if (x->now >= t->move_backoff.at) {
         if (!ask_for_lock(x, "leads")) {
             return;
         }
-        (void)retry_later(&t->request, x->now, PAUSE_MS_MIN, PAUSE_MS_MAX);
+        (void)retry_later(&t->move_backoff, x->now, PAUSE_MS_MIN, PAUSE_MS_MAX);
     }
-    t->has_consulted = false;
-    deadline_ask_by(&t->deadline, t->request.at);
+    t->has_begun_retest = false;
+    deadline_renew_by(&t->deadline, t->move_backoff.at);
 }
 
 /* Requests the lock if this member is the preferred one and has been fit for long enough. The
  * request is repeated after the same time, because raftd may refuse. */
 static void request_lock_if_preferred(const struct step *x)
 {
-    const struct query_answer *a = &x->in->answer;
-    const uint64_t wait_ms = x->s->settings.prefer_ms << min_u64(a->failures, PREFER_DOUBLINGS_MAX);
-    struct tenure *t = x->t;
+    const struct query_answer *a = &x->event->answer;
+    const uint64_t wait_ms = x->supervisor->settings.preferred_delay_ms
+                             << min_u64(a->failures_on_member, PREFER_DOUBLINGS_MAX);
+    struct tenure *t = x->tenure;
 
-    if (!a->is_preferred || a->holds || a->is_asked || x->s->check_error[0] || x->s->trial ||
-        x->s->phase != PHASE_WAITING) {
-        t->has_consulted = false;
+    if (!a->is_preferred || a->holds_claim || a->is_asked_to_step_down ||
+        x->supervisor->check_error[0] || x->supervisor->holder_turn ||
+        x->supervisor->phase != PHASE_WAITING) {
+        t->has_begun_retest = false;
         return;
     }
     if (x->now >= t->fit_since + wait_ms) {
@@ -217,40 +224,42 @@ static void request_lock_if_preferred(const struct step *x)
             return;
         }
         t->fit_since = x->now;
-    } else if (a->failures && !t->has_printed_delay) {
-        t->has_printed_delay = true;
+    } else if (a->failures_on_member && !t->has_printed_prefer_delay) {
+        t->has_printed_prefer_delay = true;
         STEP_NOTE(x,
                   "this member is preferred, but the service has failed here, so it asks for the "
                   "lock only in %s. raftctl transfer with --lock moves it now",
                   human_duration_text(t->fit_since + wait_ms - x->now).text);
     }
-    t->has_consulted = false;
-    deadline_ask_by(&t->deadline, t->fit_since + wait_ms);
+    t->has_begun_retest = false;
+    deadline_renew_by(&t->deadline, t->fit_since + wait_ms);
 }
 
 void standing_handle_answer(const struct step *x)
 {
-    const struct query_answer *a = &x->in->answer;
-    struct tenure *t = x->t;
+    const struct query_answer *a = &x->event->answer;
+    struct tenure *t = x->tenure;
 
     standing_record_drain_and_pause(x);
     if (!a->has_better_candidate) {
         t->better_candidate_since = 0;
-    } else if (!t->better_candidate_since || !t->started) {
+    } else if (!t->better_candidate_since || !t->started_count) {
         t->better_candidate_since = x->now;
     }
-    if (!a->holds && !a->is_awaited) {
-        standing_open_trial(x);
+    if (!a->holds_claim && !a->is_start_awaited) {
+        standing_allow_new_turn(x);
     }
-    if (x->s->trial || (a->holds && x->s->check_error[0] && !t->runs)) {
-        deadline_ask_by(&t->deadline, x->now + LAST_RESORT_MS);
+    if (x->supervisor->holder_turn ||
+        (a->holds_claim && x->supervisor->check_error[0] && !t->has_become_ready)) {
+        deadline_renew_by(&t->deadline, x->now + LAST_RESORT_MS);
     }
     /* If the lock was free, even the first result of the check counts as proof. */
-    record_check_passed(x, a->holds && !t->has_waited && x->s->settings.check_age_ms &&
-                               !x->s->check_error[0]);
-    record_choice(x);
-    if (x->s->settings.follows_leader) {
-        follow_leader(x);
+    record_check_passed(x, a->holds_claim && !t->has_waited_in_queue &&
+                               x->supervisor->settings.max_check_age_ms &&
+                               !x->supervisor->check_error[0]);
+    record_chosen_for_move(x);
+    if (x->supervisor->settings.follows_leader) {
+        request_lock_if_leader(x);
     } else {
         request_lock_if_preferred(x);
     }
@@ -262,49 +271,51 @@ void standing_handle_answer(const struct step *x)
  * from the previous holder, so its maximum age is added. */
 bool standing_must_give_way(const struct step *x, mono_ms began)
 {
-    const uint64_t trust_ms = x->s->check_error[0] || x->s->trial ? 0 : x->s->settings.check_age_ms;
+    const uint64_t trust_ms = x->supervisor->check_error[0] || x->supervisor->holder_turn
+                                  ? 0
+                                  : x->supervisor->settings.max_check_age_ms;
 
-    return x->s->settings.check_age_ms && x->t->better_candidate_since &&
-           began >= x->t->better_candidate_since + trust_ms;
+    return x->supervisor->settings.max_check_age_ms && x->tenure->better_candidate_since &&
+           began >= x->tenure->better_candidate_since + trust_ms;
 }
 
 void standing_leave_queue(const struct step *x, const char *why, const char *public_why)
 {
-    x->s->public_unfit = public_why;
-    STEP_PRINT(x->s->unfit, "%s", why);
+    x->supervisor->public_unfit_text = public_why;
+    STEP_PRINT(x->supervisor->unfit_text, "%s", why);
     messages_print_unfit(x);
-    deadline_ask_now(&x->t->deadline);
-    x->t->will_rejoin = x->s->phase != PHASE_OUTSIDE;
+    deadline_renew_now(&x->tenure->deadline);
+    x->tenure->will_rejoin = x->supervisor->phase != PHASE_OUTSIDE;
 }
 
 /* Resets the back-off after failures if this holder has run for long enough. */
 static void reset_backoff_if_stable(const struct step *x)
 {
-    if (x->t->ran_at && x->now >= x->t->ran_at + PAUSE_MS_MAX) {
-        x->s->pause.last_ms = 0;
+    if (x->tenure->became_ready_at && x->now >= x->tenure->became_ready_at + PAUSE_MS_MAX) {
+        x->supervisor->failure_backoff.last_delay_ms = 0;
     }
 }
 
-void standing_fail(const struct step *x, const char *why, const char *public_why)
+void standing_leave_with_backoff(const struct step *x, const char *why, const char *public_why)
 {
     reset_backoff_if_stable(x);
-    x->t->has_failed = true;
+    x->tenure->has_failed = true;
     standing_leave_queue(x, why, public_why);
 }
 
 void standing_prepare_rejoin(const struct step *x)
 {
-    struct supervisor *s = x->s;
+    struct supervisor *s = x->supervisor;
 
-    if (x->t->has_failed) {
-        (void)retry_later(&s->pause, x->now, PAUSE_MS_MIN, PAUSE_MS_MAX);
+    if (x->tenure->has_failed) {
+        (void)retry_later(&s->failure_backoff, x->now, PAUSE_MS_MIN, PAUSE_MS_MAX);
     } else {
         reset_backoff_if_stable(x);
-        if (s->outcome.code && !s->unfit[0]) {
+        if (s->outcome.code && !s->unfit_text[0]) {
             STEP_NOTE(x, "%s", s->outcome.message);
         }
     }
-    s->has_printed_waiting &= !x->t->started;
-    s->began = supervisor_has_started_program(s) ? x->now : s->began;
+    s->has_printed_waiting &= !x->tenure->started_count;
+    s->wait_began_at = supervisor_has_started_program(s) ? x->now : s->wait_began_at;
     s->outcome = (struct supervisor_outcome){0};
 }

@@ -13,7 +13,7 @@ const char *standing_why_drained(const struct supervisor *s);
 
 /* Handles an EVENT_FITNESS, and returns whether this host is fit to hold the lock. A host is also
  * unfit while it is drained, and during the back-off after a failure. */
-struct fitness standing_handle_fitness(const struct step *x);
+struct host_fitness standing_handle_fitness(const struct step *x);
 /* Updates this host's standing from an answer to `hold-lock`. A preferred candidate may then
  * request the lock. */
 void standing_handle_answer(const struct step *x);
@@ -22,15 +22,15 @@ void standing_handle_answer(const struct step *x);
 bool standing_must_give_way(const struct step *x, mono_ms began);
 
 /* Records that this host has had its turn as a holder, and that its check has failed. */
-void standing_end_trial(const struct step *x);
+void standing_mark_turn_failed(const struct step *x);
 /* Forgets this host's failed turn as a holder, so that it may be tried again. */
-void standing_open_trial(const struct step *x);
+void standing_allow_new_turn(const struct step *x);
 
-/* Makes this host leave the queue and wait outside it for the reason `why`. See struct trouble for
- * `public_why`. */
+/* Makes this host leave the queue and wait outside it for the reason `why`. See struct
+ * error_details for `public_why`. */
 void standing_leave_queue(const struct step *x, const char *why, const char *public_why);
 /* Like standing_leave_queue(), but the host also stays outside the queue for a back-off time. */
-void standing_fail(const struct step *x, const char *why, const char *public_why);
+void standing_leave_with_backoff(const struct step *x, const char *why, const char *public_why);
 /* Prepares the next attempt to get the lock after a release, and starts the back-off if the holder
  * has failed. */
 void standing_prepare_rejoin(const struct step *x);

@@ -7,11 +7,11 @@
 #include "supervisor/rules/supervisor.h"
 
 struct step {
-    struct supervisor *s;
-    struct tenure *t; /* the tenure of `s` */
+    struct supervisor *supervisor;
+    struct tenure *tenure; /* the tenure of `supervisor` */
     mono_ms now;
-    const struct supervisor_event *in;
-    struct supervisor_effects *out;
+    const struct supervisor_event *event;
+    struct supervisor_effects *effects;
 };
 
 /* The operations that acquire, renew and release one kind of claim. One request is pending at a
@@ -25,16 +25,16 @@ struct claim_kind {
      * and after each event in that phase. */
     bool (*release)(const struct step *x);
     bool survives_disconnect;
-    int lost_code, moved_code;
+    int lost_error_code, moved_error_code;
     uint64_t retry_ms_max; /* maximum time between two attempts to connect */
     const char *noun, *held_text, *not_held_text, *step_down_text, *no_answer_text,
-        *diagnosis;             /* parts of sentences */
-    const char *length_setting; /* the setting that makes the claim longer */
+        *no_answer_explanation;        /* parts of sentences */
+    const char *duration_setting_name; /* the setting that makes the claim longer */
 };
 
-bool step_is_all_ready(const struct tenure *t);
+bool step_all_resources_ready(const struct tenure *t);
 struct effect *step_add_effect(const struct step *x, enum effect_type type);
-void step_send(const struct step *x, struct query query);
+void step_send_query(const struct step *x, struct raftd_query query);
 void step_connect(const struct step *x);
 void step_disconnect(const struct step *x); /* does nothing if there is no connection */
 /* Applies raftd's answer that grants or denies the claim to the deadline, and returns what the
@@ -42,12 +42,12 @@ void step_disconnect(const struct step *x); /* does nothing if there is no conne
 enum deadline_decision step_apply_claim(const struct step *x);
 
 /* Formats like snprintf(), for a text that may be truncated. */
-void step_print(char *text, size_t size, const char *format, ...)
+void step_format_text(char *text, size_t size, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-#define STEP_PRINT(array, ...) step_print(array, sizeof(array), __VA_ARGS__)
+#define STEP_PRINT(array, ...) step_format_text(array, sizeof(array), __VA_ARGS__)
 #define STEP_NOTE(x, ...)                                                                          \
-    (STEP_PRINT((x)->out->note, __VA_ARGS__), (void)step_add_effect(x, EFFECT_NOTE))
+    (STEP_PRINT((x)->effects->note, __VA_ARGS__), (void)step_add_effect(x, EFFECT_NOTE))
 #define STEP_WARN(x, ...)                                                                          \
-    (STEP_PRINT((x)->out->warning, __VA_ARGS__), (void)step_add_effect(x, EFFECT_WARNING))
+    (STEP_PRINT((x)->effects->warning, __VA_ARGS__), (void)step_add_effect(x, EFFECT_WARNING))
 
 #endif

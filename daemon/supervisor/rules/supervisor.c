@@ -20,7 +20,7 @@ enum {
 
 #define BIT(number) (1U << (unsigned)(number))
 
-static void enter_phase(const struct step *x, enum phase next)
+static void enter_phase(const struct step *x, enum supervisor_phase next)
 {
     static const unsigned edges[PHASE_DONE + 1] = {
         [PHASE_OUTSIDE] = BIT(PHASE_WAITING) | BIT(PHASE_STOPPING),
@@ -31,20 +31,20 @@ static void enter_phase(const struct step *x, enum phase next)
         [PHASE_RELEASING] = BIT(PHASE_OUTSIDE) | BIT(PHASE_DONE),
     };
 
-    rd_assert(edges[x->s->phase] & BIT(next));
-    x->s->phase = next;
+    rd_assert(edges[x->supervisor->phase] & BIT(next));
+    x->supervisor->phase = next;
 }
 
 static void begin_tenure(struct supervisor *s)
 {
     s->tenure = (struct tenure){0};
-    s->has_to_wait = s->is_taken = s->has_printed_link_error = false;
+    s->is_claim_denied = s->is_held_by_other = s->has_printed_link_error = false;
     s->link_error[0] = 0;
-    s->retry = (struct retry){0};
+    s->reconnect_backoff = (struct retry){0};
     deadline_init(&s->tenure.deadline, s->settings.grace_ms);
-    s->tenure.deadline.is_short = s->is_short;
-    s->tenure.deadline.renews_twice_as_often = s->settings.kind == &claim_of_leadership;
-    for (uint32_t i = 0; !s->is_short && i < s->settings.resources_count; i++) {
+    s->tenure.deadline.has_short_ttl = s->has_short_ttl;
+    s->tenure.deadline.renews_twice_as_often = s->settings.claim_kind == &claim_of_leadership;
+    for (uint32_t i = 0; !s->has_short_ttl && i < s->settings.resources_count; i++) {
         const uint64_t linger_ms = s->settings.resources[i].linger_ms;
         uint64_t *least_ms = &s->tenure.deadline.min_claim_ms;
 
@@ -54,44 +54,45 @@ static void begin_tenure(struct supervisor *s)
 
 /* Returns true if the claim gets the timing of a short TTL. For a lock, the configured TTL counts,
  * even if raftd raises it. */
-static bool is_short(const struct supervisor_settings *settings)
+static bool uses_short_ttl_timing(const struct supervisor_settings *settings)
 {
-    return settings->kind != &claim_of_lock || ttl_is_short(settings->ttl_ms);
+    return settings->claim_kind != &claim_of_lock || ttl_is_short(settings->ttl_ms);
 }
 
 void supervisor_init(struct supervisor *s, const struct supervisor_settings *settings, mono_ms now)
 {
     rd_assert(settings->resources_count - 1 < SUPERVISOR_RESOURCES_MAX);
-    *s = (struct supervisor){.settings = *settings, .began = now};
-    s->is_short = is_short(settings);
+    *s = (struct supervisor){.settings = *settings, .wait_began_at = now};
+    s->has_short_ttl = uses_short_ttl_timing(settings);
     begin_tenure(s);
 }
 
 /* ---- Transitions into PHASE_STOPPING. Only the first reason is kept ---- */
 
-static bool is_stopped(const struct supervisor *s)
+static bool has_stop_begun(const struct supervisor *s)
 {
     return s->phase >= PHASE_STOPPING;
 }
 
-static bool is_program(const struct step *x)
+static bool is_event_from_program(const struct step *x)
 {
-    return x->in->resource == x->s->settings.resources_count - 1;
+    return x->event->resource_index == x->supervisor->settings.resources_count - 1;
 }
 
 /* Enters PHASE_STOPPING. Returns true if this is the first stop, in which case the caller has to
  * set the reason. A program that has exited, but whose children are still ending, can be stopped,
  * too. */
-static bool stop(const struct step *x)
+static bool begin_stop(const struct step *x)
 {
-    const bool has_program = x->t->resources[x->s->settings.resources_count - 1] != RESOURCE_DOWN;
-    const bool is_first = has_program ? !x->t->stopped_at : !is_stopped(x->s);
+    const bool has_program =
+        x->tenure->resources[x->supervisor->settings.resources_count - 1] != RESOURCE_DOWN;
+    const bool is_first = has_program ? !x->tenure->stop_began_at : !has_stop_begun(x->supervisor);
 
     if (is_first && has_program) {
-        x->t->stopped_at = x->now;
-        x->t->ending = ENDING_STOPPED;
+        x->tenure->stop_began_at = x->now;
+        x->tenure->release_cause = ENDING_STOPPED;
     }
-    if (!is_stopped(x->s)) {
+    if (!has_stop_begun(x->supervisor)) {
         enter_phase(x, PHASE_STOPPING);
     }
     return is_first;
@@ -101,8 +102,8 @@ static bool stop(const struct step *x)
  * outcome_set_claim_end(). */
 static void lose_claim(const struct step *x, const char *why)
 {
-    deadline_lose(&x->t->deadline);
-    if (stop(x)) {
+    deadline_mark_claim_lost(&x->tenure->deadline);
+    if (begin_stop(x)) {
         outcome_set_claim_end(x, CLAIM_END_LOST, why);
     }
 }
@@ -111,38 +112,38 @@ static void lose_claim(const struct step *x, const char *why)
  * outcome_set_claim_end(). */
 static void record_planned_move(const struct step *x, enum claim_end fate, const char *why)
 {
-    x->t->is_moving = true;
+    x->tenure->is_planned_move = true;
     outcome_set_claim_end(x, fate, why);
 }
 
 /* Stops the resources in favor of a host whose check may pass. The candidate immediately rejoins
  * the queue, in last place. */
-static void give_way(const struct step *x, const char *why)
+static void yield_to_better_host(const struct step *x, const char *why)
 {
-    if (stop(x)) {
+    if (begin_stop(x)) {
         STEP_NOTE(x, "giving way to a host whose check passes%s: %s",
-                  x->s->trial ? ", or that has not had its turn" : "", why);
-        x->t->ending = ENDING_CHECK_FAILED;
-        x->t->will_rejoin = true;
+                  x->supervisor->holder_turn ? ", or that has not had its turn" : "", why);
+        x->tenure->release_cause = ENDING_CHECK_FAILED;
+        x->tenure->will_rejoin = true;
     }
 }
 
 /* Gives up the lock because the check has failed. A holder that has never been ready rejoins the
  * queue even if it is not a service, because a new raftctl would not know that this host has had
  * its turn. */
-static void give_up_for_check(const struct step *x)
+static void give_up_after_failed_check(const struct step *x)
 {
-    if (!stop(x)) {
+    if (!begin_stop(x)) {
         return;
     }
-    if (x->s->settings.rejoins_queue || !x->t->ran_at) {
-        standing_fail(x, x->t->failure_why, PUBLIC_WHY_CHECK);
+    if (x->supervisor->settings.rejoins_queue || !x->tenure->became_ready_at) {
+        standing_leave_with_backoff(x, x->tenure->failure_why, PUBLIC_WHY_CHECK);
     } else {
-        outcome_set_claim_end(x, CLAIM_END_GIVEN_UP, x->t->failure_why);
-        x->s->outcome.code = -RD_ENOT_READY;
-        x->s->outcome.is_routine = true;
+        outcome_set_claim_end(x, CLAIM_END_GIVEN_UP, x->tenure->failure_why);
+        x->supervisor->outcome.code = -RD_ENOT_READY;
+        x->supervisor->outcome.hides_error_code = true;
     }
-    x->t->ending = ENDING_CHECK_FAILED;
+    x->tenure->release_cause = ENDING_CHECK_FAILED;
 }
 
 /* ---- Events of the process ---- */
@@ -151,53 +152,53 @@ static void give_up_for_check(const struct step *x)
  * command, a signal is the normal way to end, even during its start. */
 static void on_signal(const struct step *x)
 {
-    rd_assert(!supervisor_has_started_program(x->s));
-    (void)stop(x);
-    x->t->will_rejoin = false;
-    if (x->t->started && !x->s->settings.program) {
+    rd_assert(!supervisor_has_started_program(x->supervisor));
+    (void)begin_stop(x);
+    x->tenure->will_rejoin = false;
+    if (x->tenure->started_count && !x->supervisor->settings.program) {
         return;
     }
-    x->s->outcome.signal = x->in->signal;
-    x->s->outcome.status = 128 + x->in->signal;
+    x->supervisor->outcome.signal = x->event->signal;
+    x->supervisor->outcome.status = 128 + x->event->signal;
 }
 
 /* Cleans up after raftctl has died. The guardian's copy of the state may predate the start of a
  * resource, so every resource that could have survived is stopped (S4). */
-static void on_orphaned(const struct step *x)
+static void on_raftctl_died(const struct step *x)
 {
-    struct tenure *t = x->t;
+    struct tenure *t = x->tenure;
 
-    t->lease = t->lease ? t->lease : x->in->answer.lease;
-    t->entry_revision = t->entry_revision ? t->entry_revision : x->in->answer.revision;
-    t->started = x->s->settings.resources_count;
-    for (uint32_t i = 0; i < t->started; i++) {
-        const struct resource_traits *traits = &x->s->settings.resources[i];
+    t->lease = t->lease ? t->lease : x->event->answer.lease;
+    t->entry_revision = t->entry_revision ? t->entry_revision : x->event->answer.revision;
+    t->started_count = x->supervisor->settings.resources_count;
+    for (uint32_t i = 0; i < t->started_count; i++) {
+        const struct resource_traits *traits = &x->supervisor->settings.resources[i];
 
         t->resources[i] =
             traits->linger_ms || traits->survives_cgroup ? RESOURCE_UP : RESOURCE_DOWN;
     }
     step_disconnect(x);
-    deadline_lose(&t->deadline);
-    (void)stop(x);
-    t->is_orphan = true;
-    t->will_rejoin = x->s->settings.rejoins_queue = false;
-    t->ending = ENDING_DIED;
+    deadline_mark_claim_lost(&t->deadline);
+    (void)begin_stop(x);
+    t->has_raftctl_died = true;
+    t->will_rejoin = x->supervisor->settings.rejoins_queue = false;
+    t->release_cause = ENDING_DIED;
 }
 
 static void on_fitness(const struct step *x)
 {
-    rd_assert(x->s->phase <= PHASE_WAITING);
-    const struct fitness fitness = standing_handle_fitness(x);
+    rd_assert(x->supervisor->phase <= PHASE_WAITING);
+    const struct host_fitness fitness = standing_handle_fitness(x);
 
-    if (fitness.status == FITNESS_UNFIT &&
-        strncmp(fitness.why, x->s->unfit, sizeof x->s->unfit - 1) != 0) {
+    if (fitness.status == FITNESS_UNFIT && strncmp(fitness.why, x->supervisor->unfit_text,
+                                                   sizeof x->supervisor->unfit_text - 1) != 0) {
         standing_leave_queue(x, fitness.why, fitness.public_reason);
-        if (x->s->phase == PHASE_WAITING) {
-            (void)stop(x);
+        if (x->supervisor->phase == PHASE_WAITING) {
+            (void)begin_stop(x);
         }
-    } else if (fitness.status == FITNESS_FIT && x->s->phase == PHASE_OUTSIDE) {
-        x->s->unfit[0] = x->s->where[0] = 0;
-        deadline_ask_now(&x->t->deadline);
+    } else if (fitness.status == FITNESS_FIT && x->supervisor->phase == PHASE_OUTSIDE) {
+        x->supervisor->unfit_text[0] = x->supervisor->holder_description[0] = 0;
+        deadline_renew_now(&x->tenure->deadline);
         enter_phase(x, PHASE_WAITING);
     }
 }
@@ -210,37 +211,41 @@ static void on_fitness(const struct step *x)
  * needs the record to wait for a first --ready. */
 static void on_reload(const struct step *x)
 {
-    const struct reloaded_settings *next = &x->in->reload;
-    const bool enters_again = next->has_new_value || (next->consults && !x->s->settings.consults &&
-                                                      x->s->phase == PHASE_WAITING);
+    const struct reloaded_settings *next = &x->event->reload;
+    const bool enters_again =
+        next->has_new_lock_value ||
+        (next->retests_before_move && !x->supervisor->settings.retests_before_move &&
+         x->supervisor->phase == PHASE_WAITING);
 
-    x->s->settings.grace_ms = next->grace_ms;
-    x->s->settings.planned_grace_ms = next->planned_grace_ms;
-    x->s->settings.check_age_ms = next->check_age_ms;
-    x->s->settings.follows_leader = next->follows_leader;
-    x->s->settings.consults = next->consults;
-    x->s->settings.has_ready = next->has_ready;
-    x->s->is_proven &= next->check_age_ms != 0;
-    x->s->trial = next->check_age_ms ? x->s->trial : TRIAL_OPEN;
-    x->t->value = enters_again && x->t->lease ? VALUE_IS_NEW : x->t->value;
-    deadline_ask_now(&x->t->deadline);
+    x->supervisor->settings.grace_ms = next->grace_ms;
+    x->supervisor->settings.planned_grace_ms = next->planned_grace_ms;
+    x->supervisor->settings.max_check_age_ms = next->max_check_age_ms;
+    x->supervisor->settings.follows_leader = next->follows_leader;
+    x->supervisor->settings.retests_before_move = next->retests_before_move;
+    x->supervisor->settings.has_ready_script = next->has_ready_script;
+    x->supervisor->has_passed_as_standby &= next->max_check_age_ms != 0;
+    x->supervisor->holder_turn = next->max_check_age_ms ? x->supervisor->holder_turn : TRIAL_OPEN;
+    x->tenure->value_update =
+        enters_again && x->tenure->lease ? VALUE_IS_NEW : x->tenure->value_update;
+    deadline_renew_now(&x->tenure->deadline);
 }
 
 static mono_ms wait_ends_at(const struct supervisor *s)
 {
-    return s->settings.wait_ms == UINT64_MAX ? UINT64_MAX : s->began + s->settings.wait_ms;
+    return s->settings.wait_ms == UINT64_MAX ? UINT64_MAX : s->wait_began_at + s->settings.wait_ms;
 }
 
 static void check_wait_timeout(const struct step *x)
 {
-    const struct supervisor *s = x->s;
+    const struct supervisor *s = x->supervisor;
     const bool has_tried =
-        s->settings.tries_once && (s->unfit[0] || (supervisor_is_claim_denied(s) && s->is_taken));
+        s->settings.tries_once &&
+        (s->unfit_text[0] || (supervisor_is_claim_denied(s) && s->is_held_by_other));
 
     if (!has_tried) {
         messages_print_waiting(x);
     }
-    if ((has_tried || x->now >= wait_ends_at(s)) && stop(x)) {
+    if ((has_tried || x->now >= wait_ends_at(s)) && begin_stop(x)) {
         outcome_set_wait_timeout(x);
     }
 }
@@ -250,9 +255,9 @@ static void check_wait_timeout(const struct step *x)
  * of its grace period. */
 static void on_timer(const struct step *x)
 {
-    if (x->s->phase <= PHASE_WAITING) {
+    if (x->supervisor->phase <= PHASE_WAITING) {
         check_wait_timeout(x);
-    } else if (!is_stopped(x->s) && x->now >= deadline_term_at(&x->t->deadline)) {
+    } else if (!has_stop_begun(x->supervisor) && x->now >= deadline_term_at(&x->tenure->deadline)) {
         lose_claim(x, NULL);
     }
 }
@@ -262,30 +267,33 @@ static void on_timer(const struct step *x)
 
 static void on_link_up(const struct step *x)
 {
-    rd_assert(x->s->link == LINK_OPENING);
-    x->s->link = LINK_OPEN;
+    rd_assert(x->supervisor->link == LINK_OPENING);
+    x->supervisor->link = LINK_OPEN;
 }
 
 static void on_link_down(const struct step *x)
 {
-    struct supervisor *s = x->s;
-    const struct trouble *trouble = &x->in->trouble;
+    struct supervisor *s = x->supervisor;
+    const struct error_details *trouble = &x->event->error;
 
     if (s->phase == PHASE_RELEASING) {
         return;
     }
     step_disconnect(x);
-    (void)retry_later(&s->retry, x->now, RETRY_MS, s->settings.kind->retry_ms_max);
+    (void)retry_later(&s->reconnect_backoff, x->now, RETRY_MS,
+                      s->settings.claim_kind->retry_ms_max);
     STEP_PRINT(s->link_error, "%s", trouble->text);
-    if (!trouble->is_transient && !supervisor_has_started_program(s) && stop(x)) {
+    if (!trouble->is_transient && !supervisor_has_started_program(s) && begin_stop(x)) {
         outcome_set_error(x, trouble);
     }
-    if (x->t->deadline.fence && !(trouble->is_transient && s->settings.kind->survives_disconnect)) {
+    if (x->tenure->deadline.fence &&
+        !(trouble->is_transient && s->settings.claim_kind->survives_disconnect)) {
         lose_claim(x, trouble->text);
     }
 }
 
-static void apply_decision(const struct step *x, enum deadline_decision decision, bool is_shorter)
+static void apply_claim_decision(const struct step *x, enum deadline_decision decision,
+                                 bool is_shorter)
 {
     if (decision == DEADLINE_CONTINUES || is_shorter) {
         (void)step_add_effect(x, EFFECT_DEADLINE);
@@ -293,29 +301,30 @@ static void apply_decision(const struct step *x, enum deadline_decision decision
     if (decision == DEADLINE_BEGINS) {
         enter_phase(x, PHASE_STARTING);
     } else if (decision == DEADLINE_LOST) {
-        lose_claim(x, x->s->where);
+        lose_claim(x, x->supervisor->holder_description);
     }
-    if (x->t->deadline.fence && x->t->is_asked && stop(x)) {
-        record_planned_move(x, CLAIM_END_MOVED, x->s->settings.kind->step_down_text);
+    if (x->tenure->deadline.fence && x->tenure->is_asked_to_step_down && begin_stop(x)) {
+        record_planned_move(x, CLAIM_END_MOVED, x->supervisor->settings.claim_kind->step_down_text);
     }
 }
 
 static void stop_if_drained_or_unfit(const struct step *x)
 {
-    const struct supervisor *s = x->s;
+    const struct supervisor *s = x->supervisor;
 
-    if (s->is_drained && s->phase != PHASE_OUTSIDE && stop(x)) {
+    if (s->is_drained && s->phase != PHASE_OUTSIDE && begin_stop(x)) {
         if (!supervisor_has_started_program(s)) {
             standing_leave_queue(x, standing_why_drained(s), NULL);
         } else if (standing_is_paused_elsewhere(s)) {
-            record_planned_move(x, CLAIM_END_PAUSED, s->paused);
+            record_planned_move(x, CLAIM_END_PAUSED, s->pause_description);
         } else {
             record_planned_move(x, CLAIM_END_MOVED, "its member is drained");
         }
-    } else if ((s->check_error[0] || s->trial) && !x->t->started &&
+    } else if ((s->check_error[0] || s->holder_turn) && !x->tenure->started_count &&
                standing_must_give_way(x, x->now)) {
-        give_way(x, s->check_error[0] ? s->check_error
-                                      : "the check has failed while this host held the lock");
+        yield_to_better_host(x, s->check_error[0]
+                                    ? s->check_error
+                                    : "the check has failed while this host held the lock");
     }
 }
 
@@ -323,25 +332,25 @@ static void stop_if_drained_or_unfit(const struct step *x)
  * keeps it as the last resort. */
 static void decide_after_failed_check(const struct step *x)
 {
-    if (x->t->failure != FAILURE_IS_SENT || x->in->answer.to != QUERY_HOLD_LOCK ||
-        is_stopped(x->s)) {
+    if (x->tenure->check_failure != FAILURE_IS_SENT ||
+        x->event->answer.query_type != QUERY_HOLD_LOCK || has_stop_begun(x->supervisor)) {
         return;
     }
-    if (x->in->answer.is_last_resort || x->s->settings.follows_leader) {
-        x->t->failure = FAILURE_IS_TOLERATED;
+    if (x->event->answer.is_last_resort || x->supervisor->settings.follows_leader) {
+        x->tenure->check_failure = FAILURE_IS_TOLERATED;
         STEP_WARN(x, "%s. No other host would do better, so this one keeps the lock",
-                  x->t->failure_why);
+                  x->tenure->failure_why);
     } else {
-        give_up_for_check(x);
+        give_up_after_failed_check(x);
     }
 }
 
 static void reset_readiness(const struct step *x)
 {
-    x->t->runs = false;
-    x->t->unready_reason[0] = 0;
-    for (uint32_t i = 0; i < x->t->started; i++) {
-        x->t->unready[i] |= x->s->settings.resources[i].is_watched;
+    x->tenure->has_become_ready = false;
+    x->tenure->unready_reason[0] = 0;
+    for (uint32_t i = 0; i < x->tenure->started_count; i++) {
+        x->tenure->resource_unready[i] |= x->supervisor->settings.resources[i].is_health_monitored;
     }
 }
 
@@ -349,44 +358,44 @@ static void reset_readiness(const struct step *x)
  * stop. The change is reported to raftd at once, because the command waits for it. */
 static void apply_pause(const struct step *x)
 {
-    const struct supervisor *s = x->s;
-    struct tenure *t = x->t;
+    const struct supervisor *s = x->supervisor;
+    struct tenure *t = x->tenure;
 
-    if (!t->deadline.fence || is_stopped(s) || t->is_paused == s->is_paused_here) {
+    if (!t->deadline.fence || has_stop_begun(s) || t->is_paused == s->is_paused_here) {
         return;
     }
     t->is_paused = s->is_paused_here;
-    t->failure = FAILURE_NONE;
+    t->check_failure = FAILURE_NONE;
     if (!t->is_paused) {
         reset_readiness(x);
     }
     (void)step_add_effect(x, EFFECT_PAUSE);
     if (supervisor_has_started_program(s)) { /* otherwise this step may print the start message */
-        STEP_NOTE(x, "%s", t->is_paused ? s->paused : "the pause has ended");
+        STEP_NOTE(x, "%s", t->is_paused ? s->pause_description : "the pause has ended");
     }
-    deadline_ask_now(&t->deadline);
+    deadline_renew_now(&t->deadline);
 }
 
 static void on_answer(const struct step *x)
 {
-    struct supervisor *s = x->s;
-    const struct deadline before = x->t->deadline;
+    struct supervisor *s = x->supervisor;
+    const struct deadline before = x->tenure->deadline;
     enum deadline_decision decision = DEADLINE_NONE;
 
     rd_assert(s->link == LINK_OPEN);
     if (s->phase == PHASE_RELEASING) {
         return;
     }
-    if (!s->settings.kind->handle_answer(x, &decision)) {
+    if (!s->settings.claim_kind->handle_answer(x, &decision)) {
         on_link_down(x);
         return;
     }
-    if (s->where[0]) {
+    if (s->holder_description[0]) {
         s->link_error[0] = 0;
         s->has_printed_link_error = false;
-        s->retry.last_ms = 0;
+        s->reconnect_backoff.last_delay_ms = 0;
     }
-    apply_decision(x, decision, before.fence && x->t->deadline.ends_at < before.ends_at);
+    apply_claim_decision(x, decision, before.fence && x->tenure->deadline.ends_at < before.ends_at);
     stop_if_drained_or_unfit(x);
     apply_pause(x);
     decide_after_failed_check(x);
@@ -398,59 +407,60 @@ static void on_answer(const struct step *x)
  * once, so that no view says `held` for a service that is down. */
 static void record_unready_reason(const struct step *x, const char *why)
 {
-    if (!why[0] && x->t->unready_resource != x->in->resource) {
+    if (!why[0] && x->tenure->unready_resource != x->event->resource_index) {
         return;
     }
-    x->t->unready_resource = x->in->resource;
-    x->t->public_unready_reason = why[0] ? x->in->trouble.public_reason : NULL;
-    if (strncmp(why, x->t->unready_reason, sizeof x->t->unready_reason - 1) != 0) {
-        STEP_PRINT(x->t->unready_reason, "%s", why);
+    x->tenure->unready_resource = x->event->resource_index;
+    x->tenure->public_unready_reason = why[0] ? x->event->error.public_reason : NULL;
+    if (strncmp(why, x->tenure->unready_reason, sizeof x->tenure->unready_reason - 1) != 0) {
+        STEP_PRINT(x->tenure->unready_reason, "%s", why);
         /* Before the program has started, this step prints the start message instead. */
-        if (supervisor_has_started_program(x->s) && !x->in->prints_own_messages) {
+        if (supervisor_has_started_program(x->supervisor) && !x->event->prints_own_messages) {
             STEP_NOTE(x, "%s", why[0] ? why : "the units run");
         }
-        deadline_ask_now(&x->t->deadline);
+        deadline_renew_now(&x->tenure->deadline);
     }
 }
 
-static void on_up(const struct step *x)
+static void on_resource_up(const struct step *x)
 {
-    enum resource_state *state = &x->t->resources[x->in->resource];
-    const bool was_ready = step_is_all_ready(x->t);
+    enum resource_state *state = &x->tenure->resources[x->event->resource_index];
+    const bool was_ready = step_all_resources_ready(x->tenure);
 
     *state = *state == RESOURCE_STARTING ? RESOURCE_UP : *state;
-    x->t->unready[x->in->resource] = x->in->is_starting;
-    if (x->in->trouble.text) {
-        record_unready_reason(x, x->in->trouble.text);
+    x->tenure->resource_unready[x->event->resource_index] = x->event->is_starting;
+    if (x->event->error.text) {
+        record_unready_reason(x, x->event->error.text);
         /* the recorded reason may belong to another resource */
-        if (x->t->runs && !was_ready && step_is_all_ready(x->t)) {
-            deadline_ask_now(&x->t->deadline);
+        if (x->tenure->has_become_ready && !was_ready && step_all_resources_ready(x->tenure)) {
+            deadline_renew_now(&x->tenure->deadline);
         }
     }
 }
 
 /* Handles a failed resource by stopping all resources. The renewals continue, so that the program
  * has its whole grace period. If the stop is slow, raftd learns of the failure meanwhile. */
-static void on_failed(const struct step *x)
+static void on_resource_failed(const struct step *x)
 {
-    const struct trouble *trouble = &x->in->trouble;
-    struct supervisor_outcome *o = &x->s->outcome;
+    const struct error_details *trouble = &x->event->error;
+    struct supervisor_outcome *o = &x->supervisor->outcome;
 
-    if (!stop(x)) {
+    if (!begin_stop(x)) {
         return;
     }
-    if (x->s->settings.rejoins_queue ||
-        (!supervisor_has_started_program(x->s) && trouble->is_transient)) {
-        standing_fail(x, trouble->text, trouble->public_reason);
-    } else if (!supervisor_has_started_program(x->s)) {
+    if (x->supervisor->settings.rejoins_queue ||
+        (!supervisor_has_started_program(x->supervisor) && trouble->is_transient)) {
+        standing_leave_with_backoff(x, trouble->text, trouble->public_reason);
+    } else if (!supervisor_has_started_program(x->supervisor)) {
         outcome_set_error(x, trouble);
     } else {
         outcome_set_claim_end(x, CLAIM_END_GIVEN_UP, trouble->text);
-        o->code = trouble->is_routine ? trouble->code : o->code;
-        o->is_routine = trouble->is_routine;
+        o->code = trouble->hides_error_code ? trouble->code : o->code;
+        o->hides_error_code = trouble->hides_error_code;
     }
-    x->t->ending = trouble->ending ? trouble->ending : x->t->ending;
-    deadline_ask_by(&x->t->deadline, x->now + SLOW_STOP_MS);
+    x->tenure->release_cause =
+        trouble->release_cause ? trouble->release_cause : x->tenure->release_cause;
+    deadline_renew_by(&x->tenure->deadline, x->now + SLOW_STOP_MS);
 }
 
 /* Handles a holder's check that has failed too often: the holder is no longer ready, and asks raftd
@@ -458,19 +468,20 @@ static void on_failed(const struct step *x)
  * only on a standby. */
 static void handle_check_failure(const struct step *x)
 {
-    struct tenure *t = x->t;
-    const bool has_to_leave =
-        x->s->settings.has_ready && !x->s->trial && !x->s->settings.follows_leader;
+    struct tenure *t = x->tenure;
+    const bool has_to_leave = x->supervisor->settings.has_ready_script &&
+                              !x->supervisor->holder_turn &&
+                              !x->supervisor->settings.follows_leader;
 
-    standing_end_trial(x);
-    STEP_PRINT(t->failure_why, "%s", x->in->trouble.text);
-    STEP_PRINT(x->s->check_error, "%s", x->in->trouble.text);
-    t->failure = FAILURE_IS_NEW;
-    t->unready[x->in->resource] = true;
-    t->runs = false;
-    deadline_ask_now(&t->deadline);
+    standing_mark_turn_failed(x);
+    STEP_PRINT(t->failure_why, "%s", x->event->error.text);
+    STEP_PRINT(x->supervisor->check_error, "%s", x->event->error.text);
+    t->check_failure = FAILURE_IS_NEW;
+    t->resource_unready[x->event->resource_index] = true;
+    t->has_become_ready = false;
+    deadline_renew_now(&t->deadline);
     if (has_to_leave) {
-        give_up_for_check(x);
+        give_up_after_failed_check(x);
     }
 }
 
@@ -478,137 +489,142 @@ static void handle_check_failure(const struct step *x)
  * already failed on the standby, giving way does not count as this host's turn. */
 static void on_check_failed(const struct step *x)
 {
-    if (x->in->has_failed && !is_stopped(x->s)) {
+    if (x->event->has_check_failed && !has_stop_begun(x->supervisor)) {
         handle_check_failure(x);
-    } else if (!x->t->runs && standing_must_give_way(x, x->in->began)) {
-        if (!x->s->check_error[0]) {
-            standing_end_trial(x);
+    } else if (!x->tenure->has_become_ready &&
+               standing_must_give_way(x, x->event->check_started_at)) {
+        if (!x->supervisor->check_error[0]) {
+            standing_mark_turn_failed(x);
         }
-        give_way(x, x->in->trouble.text);
+        yield_to_better_host(x, x->event->error.text);
     }
 }
 
 /* Handles a resource that does not stop, by warning and reporting it to raftd. The supervisor stays
  * in PHASE_STOPPING, so this host keeps the lock (S3, S4). */
-static void on_stuck(const struct step *x)
+static void on_resource_stuck(const struct step *x)
 {
-    const struct deadline *d = &x->t->deadline;
+    const struct deadline *d = &x->tenure->deadline;
 
-    STEP_PRINT(x->t->stuck, "%s", x->in->trouble.text);
-    STEP_WARN(x, "stuck: %s. %s", x->t->stuck,
-              d->lost || x->now >= d->ends_at
+    STEP_PRINT(x->tenure->stuck_text, "%s", x->event->error.text);
+    STEP_WARN(x, "stuck: %s. %s", x->tenure->stuck_text,
+              d->is_claim_lost || x->now >= d->ends_at
                   ? "The lock is lost, so another host may run beside it"
                   : "The lock stays here until that ends, until raftctl evict, or until this host "
                     "loses the cluster");
-    deadline_ask_now(&x->t->deadline);
-    deadline_ask_now(&x->t->alarm);
+    deadline_renew_now(&x->tenure->deadline);
+    deadline_renew_now(&x->tenure->stuck_alarm);
 }
 
-static void on_ends(const struct step *x)
+static void on_resource_finished(const struct step *x)
 {
-    if (!is_stopped(x->s)) {
+    if (!has_stop_begun(x->supervisor)) {
         enter_phase(x, PHASE_STOPPING);
     }
 }
 
-static void on_expired(const struct step *x)
+static void on_deadline_expired(const struct step *x)
 {
-    lose_claim(x, x->in->trouble.text);
+    lose_claim(x, x->event->error.text);
 }
 
 /* Handles a resource that has left the control group. A renewal that no longer binds the lease to
  * the group is sent at once (S5). */
-static void on_escaped(const struct step *x)
+static void on_cgroup_escape(const struct step *x)
 {
-    x->t->has_escaped = true;
-    deadline_ask_now(&x->t->deadline);
+    x->tenure->has_left_cgroup = true;
+    deadline_renew_now(&x->tenure->deadline);
 }
 
-static void on_down(const struct step *x)
+static void on_resource_down(const struct step *x)
 {
-    struct tenure *t = x->t;
+    struct tenure *t = x->tenure;
 
-    t->resources[x->in->resource] = RESOURCE_DOWN;
-    t->was_killed |= t->is_moving && x->in->was_killed;
-    if (is_program(x) && !t->is_orphan) {
+    t->resources[x->event->resource_index] = RESOURCE_DOWN;
+    t->was_killed |= t->is_planned_move && x->event->was_killed;
+    if (is_event_from_program(x) && !t->has_raftctl_died) {
         outcome_set_program_end(x);
-        t->ending = t->stopped_at ? t->ending : x->in->trouble.ending;
+        t->release_cause = t->stop_began_at ? t->release_cause : x->event->error.release_cause;
     }
-    if (x->in->is_recorded && t->ending == ENDING_DIED) {
-        t->ending = ENDING_RELEASED;
+    if (x->event->is_exit_recorded && t->release_cause == ENDING_DIED) {
+        t->release_cause = ENDING_RELEASED;
     }
-    on_ends(x);
+    on_resource_finished(x);
 }
 
 /* ---- What each phase does after an event ---- */
 
 /* Returns true if the lease has to be renewed now. Renewals continue while resources start and stop
  * (S3). Outside the queue, the lease keeps the record of why this host is unfit. */
-static bool renews(const struct supervisor *s)
+static bool should_renew_lease(const struct supervisor *s)
 {
     if (s->phase == PHASE_OUTSIDE) {
-        return s->unfit[0] && !s->settings.tries_once;
+        return s->unfit_text[0] && !s->settings.tries_once;
     }
-    return s->phase < PHASE_RELEASING && !s->tenure.deadline.lost;
+    return s->phase < PHASE_RELEASING && !s->tenure.deadline.is_claim_lost;
 }
 
 static mono_ms next_request_at(const struct supervisor *s)
 {
-    const bool is_alarm = supervisor_raises_alarm(s);
+    const bool is_alarm = supervisor_is_lost_and_stuck(s);
 
-    if (!(renews(s) || is_alarm) || s->link == LINK_OPENING) {
+    if (!(should_renew_lease(s) || is_alarm) || s->link == LINK_OPENING) {
         return UINT64_MAX;
     }
-    return s->link == LINK_OPEN ? deadline_due(is_alarm ? &s->tenure.alarm : &s->tenure.deadline)
-                                : s->retry.at;
+    return s->link == LINK_OPEN
+               ? deadline_next_request_at(is_alarm ? &s->tenure.stuck_alarm : &s->tenure.deadline)
+               : s->reconnect_backoff.at;
 }
 
 static void send_due_request(const struct step *x)
 {
-    if (x->now < next_request_at(x->s) ||
-        (x->s->link == LINK_CLOSED && x->s->phase == PHASE_OUTSIDE &&
-         x->now >= wait_ends_at(x->s))) {
+    if (x->now < next_request_at(x->supervisor) ||
+        (x->supervisor->link == LINK_CLOSED && x->supervisor->phase == PHASE_OUTSIDE &&
+         x->now >= wait_ends_at(x->supervisor))) {
         return;
     }
-    if (x->s->link == LINK_CLOSED) {
+    if (x->supervisor->link == LINK_CLOSED) {
         step_connect(x);
     } else {
-        deadline_asked(supervisor_raises_alarm(x->s) ? &x->t->alarm : &x->t->deadline,
-                       x->now); /* S1 */
-        x->s->settings.kind->send_request(x);
+        deadline_record_request(supervisor_is_lost_and_stuck(x->supervisor)
+                                    ? &x->tenure->stuck_alarm
+                                    : &x->tenure->deadline,
+                                x->now); /* S1 */
+        x->supervisor->settings.claim_kind->send_request(x);
     }
 }
 
 /* Returns true if enough of the claim is left to start the resource. A resource that lingers has to
  * be gone or silent before the claim ends (S2). */
-static bool has_time_for(const struct step *x, const struct resource_traits *traits)
+static bool has_time_to_start(const struct step *x, const struct resource_traits *traits)
 {
-    const struct deadline *d = &x->t->deadline;
-    const uint64_t linger_ms = d->is_short ? 2 * deadline_margin_ms(d) : traits->linger_ms;
+    const struct deadline *d = &x->tenure->deadline;
+    const uint64_t linger_ms = d->has_short_ttl ? 2 * deadline_margin_ms(d) : traits->linger_ms;
     const uint64_t needs_ms = traits->linger_ms ? linger_ms + PREPARE_MS / 2 : 0;
 
     return x->now < deadline_term_at(d) && x->now + needs_ms <= d->ends_at;
 }
 
-static void start_next(const struct step *x)
+static void start_next_resource(const struct step *x)
 {
-    struct tenure *t = x->t;
+    struct tenure *t = x->tenure;
 
-    if (t->started && t->resources[t->started - 1] != RESOURCE_UP) {
+    if (t->started_count && t->resources[t->started_count - 1] != RESOURCE_UP) {
         return;
     }
-    if (supervisor_has_started_program(x->s)) {
+    if (supervisor_has_started_program(x->supervisor)) {
         enter_phase(x, PHASE_ACTIVE);
-        deadline_ask_by(&t->deadline, t->is_paused ? 0 : UINT64_MAX);
-    } else if (has_time_for(x, &x->s->settings.resources[t->started])) {
-        rd_assert(t->deadline.fence && !t->deadline.lost && x->now < t->deadline.ends_at); /* S2 */
-        const uint32_t next = t->started++;
+        deadline_renew_by(&t->deadline, t->is_paused ? 0 : UINT64_MAX);
+    } else if (has_time_to_start(x, &x->supervisor->settings.resources[t->started_count])) {
+        rd_assert(t->deadline.fence && !t->deadline.is_claim_lost &&
+                  x->now < t->deadline.ends_at); /* S2 */
+        const uint32_t next = t->started_count++;
 
-        if (supervisor_has_started_program(x->s)) {
+        if (supervisor_has_started_program(x->supervisor)) {
             messages_print_start(x);
         }
         t->resources[next] = RESOURCE_STARTING;
-        step_add_effect(x, EFFECT_START)->resource = next;
+        step_add_effect(x, EFFECT_START)->resource_index = next;
     }
 }
 
@@ -616,50 +632,52 @@ static void start_next(const struct step *x)
  * step-down waits for it. */
 static void notice_readiness(const struct step *x)
 {
-    if (!x->t->runs && step_is_all_ready(x->t)) {
-        x->t->runs = true;
-        x->t->ran_at = x->now;
-        standing_open_trial(x);
-        facts_update(x);
-        deadline_ask_by(&x->t->deadline, x->t->is_awaited ? 0 : UINT64_MAX);
+    if (!x->tenure->has_become_ready && step_all_resources_ready(x->tenure)) {
+        x->tenure->has_become_ready = true;
+        x->tenure->became_ready_at = x->now;
+        standing_allow_new_turn(x);
+        facts_update_cause(x);
+        deadline_renew_by(&x->tenure->deadline, x->tenure->is_start_awaited ? 0 : UINT64_MAX);
     }
 }
 
-static void stop_next(const struct step *x)
+static void stop_next_resource(const struct step *x)
 {
-    uint32_t left = x->t->started;
+    uint32_t left = x->tenure->started_count;
 
-    while (left && x->t->resources[left - 1] == RESOURCE_DOWN) {
+    while (left && x->tenure->resources[left - 1] == RESOURCE_DOWN) {
         left--;
     }
     if (!left) { /* S4 */
         enter_phase(x, PHASE_RELEASING);
-    } else if (x->t->resources[left - 1] != RESOURCE_STOPPING) {
-        x->t->resources[left - 1] = RESOURCE_STOPPING;
-        step_add_effect(x, EFFECT_STOP)->resource = left - 1;
+    } else if (x->tenure->resources[left - 1] != RESOURCE_STOPPING) {
+        x->tenure->resources[left - 1] = RESOURCE_STOPPING;
+        step_add_effect(x, EFFECT_STOP)->resource_index = left - 1;
     }
 }
 
-static void release(const struct step *x)
+static void advance_release_phase(const struct step *x)
 {
-    if (!x->s->settings.kind->release(x)) {
+    if (!x->supervisor->settings.claim_kind->release(x)) {
         return;
     }
     step_disconnect(x);
-    x->t->will_rejoin |= x->s->settings.rejoins_queue && x->s->outcome.status == SUPERVISOR_LOST;
-    enter_phase(x, x->t->will_rejoin ? PHASE_OUTSIDE : PHASE_DONE);
-    if (x->t->will_rejoin) {
+    x->tenure->will_rejoin |=
+        x->supervisor->settings.rejoins_queue && x->supervisor->outcome.status == SUPERVISOR_LOST;
+    enter_phase(x, x->tenure->will_rejoin ? PHASE_OUTSIDE : PHASE_DONE);
+    if (x->tenure->will_rejoin) {
         standing_prepare_rejoin(x);
-        begin_tenure(x->s);
+        begin_tenure(x->supervisor);
     }
 }
 
 /* Starts a guardian for each new place in the queue, because a dead candidate would block the queue
  * when its turn comes. */
-static void guard_queue_entry(const struct step *x)
+static void request_queue_guardian(const struct step *x)
 {
-    if (x->s->phase <= PHASE_WAITING && x->s->guarded != x->t->entry_revision) {
-        x->s->guarded = x->t->entry_revision;
+    if (x->supervisor->phase <= PHASE_WAITING &&
+        x->supervisor->guarded_revision != x->tenure->entry_revision) {
+        x->supervisor->guarded_revision = x->tenure->entry_revision;
         (void)step_add_effect(x, EFFECT_GUARD);
     }
 }
@@ -669,59 +687,61 @@ void supervisor_step(struct supervisor *s, mono_ms now, const struct supervisor_
 {
     static void (*const handlers[])(const struct step *) = {[EVENT_TIMER] = on_timer,
                                                             [EVENT_SIGNAL] = on_signal,
-                                                            [EVENT_ORPHANED] = on_orphaned,
+                                                            [EVENT_ORPHANED] = on_raftctl_died,
                                                             [EVENT_FITNESS] = on_fitness,
                                                             [EVENT_LINK_UP] = on_link_up,
                                                             [EVENT_LINK_DOWN] = on_link_down,
                                                             [EVENT_ANSWER] = on_answer,
-                                                            [EVENT_UP] = on_up,
-                                                            [EVENT_FAILED] = on_failed,
-                                                            [EVENT_ENDS] = on_ends,
-                                                            [EVENT_EXPIRED] = on_expired,
-                                                            [EVENT_ESCAPED] = on_escaped,
+                                                            [EVENT_UP] = on_resource_up,
+                                                            [EVENT_FAILED] = on_resource_failed,
+                                                            [EVENT_ENDS] = on_resource_finished,
+                                                            [EVENT_EXPIRED] = on_deadline_expired,
+                                                            [EVENT_ESCAPED] = on_cgroup_escape,
                                                             [EVENT_CHECK_FAILED] = on_check_failed,
-                                                            [EVENT_STUCK] = on_stuck,
-                                                            [EVENT_DOWN] = on_down,
+                                                            [EVENT_STUCK] = on_resource_stuck,
+                                                            [EVENT_DOWN] = on_resource_down,
                                                             [EVENT_RELOAD] = on_reload};
     static void (*const phase_handlers[PHASE_DONE])(const struct step *) = {
-        [PHASE_STARTING] = start_next,
+        [PHASE_STARTING] = start_next_resource,
         [PHASE_ACTIVE] = notice_readiness,
-        [PHASE_STOPPING] = stop_next,
-        [PHASE_RELEASING] = release};
-    const struct step x = {.s = s, .t = &s->tenure, .now = now, .in = in, .out = out};
+        [PHASE_STOPPING] = stop_next_resource,
+        [PHASE_RELEASING] = advance_release_phase};
+    const struct step x = {
+        .supervisor = s, .tenure = &s->tenure, .now = now, .event = in, .effects = out};
 
     rd_assert(s->phase != PHASE_DONE);
-    rd_assert(in->type < EVENT_UP || s->tenure.resources[in->resource] != RESOURCE_DOWN);
+    rd_assert(in->type < EVENT_UP || s->tenure.resources[in->resource_index] != RESOURCE_DOWN);
     out->count = 0;
     s->tenure.deadline.stalled_ms[0] += in->stalled_ms;
     handlers[in->type](&x);
-    facts_update(&x);
-    for (enum phase phase = PHASE_STARTING; phase < PHASE_DONE; phase++) {
+    facts_update_cause(&x);
+    for (enum supervisor_phase phase = PHASE_STARTING; phase < PHASE_DONE; phase++) {
         if (s->phase == phase) { /* the work of a phase may lead into a later phase */
             phase_handlers[phase](&x);
         }
     }
     send_due_request(&x);
-    guard_queue_entry(&x);
-    rd_assert(!renews(s) || s->link != LINK_OPEN ||
-              now < deadline_due(&s->tenure.deadline)); /* S3 */
+    request_queue_guardian(&x);
+    rd_assert(!should_renew_lease(s) || s->link != LINK_OPEN ||
+              now < deadline_next_request_at(&s->tenure.deadline)); /* S3 */
 }
 
-mono_ms supervisor_due(const struct supervisor *s)
+mono_ms supervisor_next_timer_at(const struct supervisor *s)
 {
     const mono_ms request_at = next_request_at(s);
 
     if (s->phase <= PHASE_WAITING) {
-        const mono_ms prints_at = s->has_printed_any ? UINT64_MAX : s->began + MESSAGES_SLOW_MS;
-        const mono_ms returns_at = s->pause.at ? s->pause.at : UINT64_MAX;
+        const mono_ms prints_at =
+            s->has_printed_any ? UINT64_MAX : s->wait_began_at + MESSAGES_SLOW_MS;
+        const mono_ms returns_at = s->failure_backoff.at ? s->failure_backoff.at : UINT64_MAX;
 
         return mono_earlier(mono_earlier(request_at, returns_at),
                             mono_earlier(prints_at, wait_ends_at(s)));
     }
     if (s->phase == PHASE_RELEASING) {
         return mono_earlier(s->tenure.release_by,
-                            s->link == LINK_CLOSED ? s->retry.at : UINT64_MAX);
+                            s->link == LINK_CLOSED ? s->reconnect_backoff.at : UINT64_MAX);
     }
-    return is_stopped(s) ? request_at
-                         : mono_earlier(request_at, deadline_term_at(&s->tenure.deadline));
+    return has_stop_begun(s) ? request_at
+                             : mono_earlier(request_at, deadline_term_at(&s->tenure.deadline));
 }

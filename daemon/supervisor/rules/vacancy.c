@@ -6,23 +6,23 @@ enum { PROBES = 3, PAUSE_MS = 70, BRIEF_MS = 5, SILENT_MS = 1000, BACKOFF_MS = 1
  * together, because a handover must be fast. */
 struct vacancy vacancy_begin(bool is_handover, bool is_short, uint64_t now)
 {
-    return (struct vacancy){.began = now,
+    return (struct vacancy){.probing_began_at = now,
                             .probes_left = is_handover && !is_short ? 1 : PROBES,
-                            .pause_ms = is_handover ? BRIEF_MS : PAUSE_MS};
+                            .probe_interval_ms = is_handover ? BRIEF_MS : PAUSE_MS};
 }
 
 /* Returns the next step in probing an address. An answer is dated by the time of its probe, because
  * a process that was paused reads the answer late. */
 enum vacancy_step vacancy_step(struct vacancy *v, bool is_answered, uint64_t now)
 {
-    if (is_answered && v->probed_at >= v->began + VACANCY_MAX_LINGER_MS) {
+    if (is_answered && v->probed_at >= v->probing_began_at + VACANCY_MAX_LINGER_MS) {
         return VACANCY_TAKEN;
     }
     if (is_answered) {
         v->probes_left = PROBES;
-        v->pause_ms = PAUSE_MS;
+        v->probe_interval_ms = PAUSE_MS;
     }
-    if (now < v->due) {
+    if (now < v->next_step_at) {
         return VACANCY_WAIT;
     }
     if (!v->probes_left) {
@@ -30,20 +30,20 @@ enum vacancy_step vacancy_step(struct vacancy *v, bool is_answered, uint64_t now
     }
     v->probes_left--;
     v->probed_at = now;
-    v->due = now + v->pause_ms;
+    v->next_step_at = now + v->probe_interval_ms;
     return VACANCY_PROBE;
 }
 
 void vacancy_start_backoff(struct vacancy *v, uint64_t now)
 {
     v->backoff_until = now + BACKOFF_MS;
-    v->silent_at = now + SILENT_MS;
+    v->counts_as_silent_at = now + SILENT_MS;
 }
 
 bool vacancy_is_backing_off(struct vacancy *v, bool is_answered, uint64_t now)
 {
-    if (is_answered && now < v->silent_at) {
-        v->silent_at = now + SILENT_MS;
+    if (is_answered && now < v->counts_as_silent_at) {
+        v->counts_as_silent_at = now + SILENT_MS;
     }
-    return now < v->silent_at && now < v->backoff_until;
+    return now < v->counts_as_silent_at && now < v->backoff_until;
 }

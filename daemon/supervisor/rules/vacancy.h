@@ -15,10 +15,10 @@ enum { VACANCY_MAX_LINGER_MS = 1000 * LIFETIME_SECONDS_MAX + LIFETIME_LATE_MS + 
 enum vacancy_step { VACANCY_WAIT, VACANCY_PROBE, VACANCY_FREE, VACANCY_TAKEN };
 
 struct vacancy {
-    uint64_t began, probed_at;
-    uint64_t due; /* time of the next step */
-    uint32_t probes_left, pause_ms;
-    uint64_t backoff_until, silent_at;
+    uint64_t probing_began_at, probed_at;
+    uint64_t next_step_at; /* time of the next step */
+    uint32_t probes_left, probe_interval_ms;
+    uint64_t backoff_until, counts_as_silent_at;
 };
 
 /* Returns the initial state for probing whether an address is unused. `is_handover` says that

@@ -13,7 +13,7 @@
 
 /* ---- Files ---- */
 
-struct gate_path gate_path_of(const char *dir, const char *name)
+struct gate_path gate_join_path(const char *dir, const char *name)
 {
     struct gate_path path;
 
@@ -34,7 +34,7 @@ int gate_make_directories(const char *dir)
         const char after = *end;
         *end = 0;
         if (mkdir(path.text, 0755) == 0) {
-            code = fd_sync_dir(AT_FDCWD, gate_path_of(path.text, "..").text);
+            code = fd_sync_dir(AT_FDCWD, gate_join_path(path.text, "..").text);
         } else if (errno != EEXIST) {
             code = -errno;
         }
@@ -50,7 +50,7 @@ int gate_write_file(const char *dir, const char *name, const struct buf *content
     (void)snprintf(draft.text, sizeof draft.text, "%s/%s.tmp", dir, name);
     const int fd = open(draft.text, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
     int code = fd < 0 ? -errno : fd_write_all(fd, content->data, content->size);
-    if (code == 0 && (fsync(fd) != 0 || rename(draft.text, gate_path_of(dir, name).text) != 0)) {
+    if (code == 0 && (fsync(fd) != 0 || rename(draft.text, gate_join_path(dir, name).text) != 0)) {
         code = -errno;
     }
     (void)close(fd);
@@ -59,7 +59,7 @@ int gate_write_file(const char *dir, const char *name, const struct buf *content
 
 int gate_read_file(const char *dir, const char *name, struct buf *out)
 {
-    const int fd = open(gate_path_of(dir, name).text, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    const int fd = open(gate_join_path(dir, name).text, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     char piece[4096];
     ssize_t n = -1;
 
@@ -73,7 +73,7 @@ int gate_read_file(const char *dir, const char *name, struct buf *out)
 
 void gate_remove_file(const char *dir, const char *name)
 {
-    (void)unlink(gate_path_of(dir, name).text);
+    (void)unlink(gate_join_path(dir, name).text);
 }
 
 /* ---- Opening and closing ---- */
@@ -84,7 +84,7 @@ static void remove_up_files(const char *dir)
     glob_t found = {0};
 
     /* NOLINTNEXTLINE(concurrency-mt-unsafe): one thread */
-    (void)glob(gate_path_of(dir, "*" GATE_UP).text, 0, NULL, &found);
+    (void)glob(gate_join_path(dir, "*" GATE_UP).text, 0, NULL, &found);
     for (size_t i = 0; i < found.gl_pathc; i++) {
         (void)unlink(found.gl_pathv[i]);
     }
@@ -93,7 +93,7 @@ static void remove_up_files(const char *dir)
 
 /* Makes `name` a link to `environment` that leads through this process's descriptor of the
  * directory. A later process with the same id has no such descriptor. */
-static int link_through(int directory, const char *name)
+static int link_via_proc_fd(int directory, const char *name)
 {
     char target[64];
 
@@ -102,7 +102,7 @@ static int link_through(int directory, const char *name)
     return symlinkat(target, directory, name) ? -errno : 0;
 }
 
-int gate_prepare(const char *dir, const struct buf *environment)
+int gate_prepare_files(const char *dir, const struct buf *environment)
 {
     static int directory = -1; /* the links need it */
 
@@ -111,20 +111,20 @@ int gate_prepare(const char *dir, const struct buf *environment)
     directory = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
     int code = directory < 0 ? -errno : gate_write_file(dir, "environment", environment);
 
-    code = code ? code : link_through(directory, "promised");
-    return code ? code : link_through(directory, "granted");
+    code = code ? code : link_via_proc_fd(directory, "promised");
+    return code ? code : link_via_proc_fd(directory, "granted");
 }
 
-static int move(const char *dir, const char *from, const char *to)
+static int rename_in_directory(const char *dir, const char *from, const char *to)
 {
-    return rename(gate_path_of(dir, from).text, gate_path_of(dir, to).text) ? -errno : 0;
+    return rename(gate_join_path(dir, from).text, gate_join_path(dir, to).text) ? -errno : 0;
 }
 
 int gate_open(const char *dir)
 {
-    const int code = move(dir, "promised", "claimed");
+    const int code = rename_in_directory(dir, "promised", "claimed");
 
-    return code ? code : move(dir, "granted", "held");
+    return code ? code : rename_in_directory(dir, "granted", "held");
 }
 
 void gate_close(const char *dir)
@@ -134,27 +134,27 @@ void gate_close(const char *dir)
     gate_remove_file(dir, "held");
 }
 
-void gate_seal(const char *dir)
+void gate_close_all(const char *dir)
 {
     gate_close(dir);
     gate_remove_file(dir, "claimed");
     gate_remove_file(dir, "environment");
 }
 
-bool gate_is_sealed(const char *dir)
+bool gate_is_fully_closed(const char *dir)
 {
-    return access(gate_path_of(dir, "claimed").text, F_OK) != 0 && errno == ENOENT;
+    return access(gate_join_path(dir, "claimed").text, F_OK) != 0 && errno == ENOENT;
 }
 
 /* ---- Control groups ---- */
 
 /* Locks the file `groups` in memory, because the guardian reads it, and must not wait for a swap
  * device. */
-static void keep_in_memory(const char *dir, size_t size)
+static void pin_cgroup_list_in_memory(const char *dir, size_t size)
 {
     static void *kept = MAP_FAILED;
     static size_t kept_size;
-    const int fd = open(gate_path_of(dir, "groups").text, O_RDONLY | O_CLOEXEC);
+    const int fd = open(gate_join_path(dir, "groups").text, O_RDONLY | O_CLOEXEC);
 
     if (kept != MAP_FAILED) {
         (void)munmap(kept, kept_size);
@@ -166,7 +166,7 @@ static void keep_in_memory(const char *dir, size_t size)
 
 /* Writes the control groups in `lines` to the file `groups`. Returns 0, or -errno. An earlier group
  * stays listed while it exists, because it may still have processes after a change of Slice=. */
-int gate_list_cgroups(const char *dir, struct buf *lines)
+int gate_write_cgroup_list(const char *dir, struct buf *lines)
 {
     struct buf old = BUF_INIT;
     struct gate_path line;
@@ -184,7 +184,7 @@ int gate_list_cgroups(const char *dir, struct buf *lines)
     buf_done(&old);
     const int code = gate_write_file(dir, "groups", lines);
     if (code == 0) {
-        keep_in_memory(dir, lines->size);
+        pin_cgroup_list_in_memory(dir, lines->size);
     }
     return code;
 }
@@ -193,19 +193,19 @@ int gate_list_cgroups(const char *dir, struct buf *lines)
  * a restart replaces the group. */
 void gate_kill_cgroup(const char *group)
 {
-    const int fd = open(gate_path_of(group, "cgroup.kill").text, O_WRONLY | O_CLOEXEC);
+    const int fd = open(gate_join_path(group, "cgroup.kill").text, O_WRONLY | O_CLOEXEC);
 
     (void)!write(fd, "1", 1);
     (void)close(fd);
 }
 
-bool gate_kill(const char *dir)
+bool gate_close_and_kill_units(const char *dir)
 {
     struct gate_path line;
     ssize_t n;
 
-    gate_seal(dir);
-    const int fd = open(gate_path_of(dir, "groups").text, O_RDONLY | O_CLOEXEC);
+    gate_close_all(dir);
+    const int fd = open(gate_join_path(dir, "groups").text, O_RDONLY | O_CLOEXEC);
     const bool may_run = fd >= 0 || errno != ENOENT;
     for (off_t at = 0; (n = pread(fd, line.text, sizeof line.text, at)) > 0;) {
         char *end = memchr(line.text, '\n', (size_t)n);

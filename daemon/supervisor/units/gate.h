@@ -18,7 +18,7 @@ struct gate_path {
     char text[1280];
 };
 
-struct gate_path gate_path_of(const char *dir, const char *name);
+struct gate_path gate_join_path(const char *dir, const char *name);
 
 int gate_make_directories(const char *dir); /* with its parents, and durably */
 
@@ -33,18 +33,18 @@ void gate_remove_file(const char *dir, const char *name);
  * removes the prepared files, too. So a process that was frozen cannot open a gate after its
  * deadline. Both are links that work only while the caller lives, because /run survives a soft
  * reboot that kills all processes. */
-int gate_prepare(const char *dir, const struct buf *environment);
+int gate_prepare_files(const char *dir, const struct buf *environment);
 int gate_open(const char *dir);
-void gate_close(const char *dir); /* closes the gates, except those of handlers */
-void gate_seal(const char *dir);  /* closes the gates of all units */
-bool gate_is_sealed(const char *dir);
+void gate_close(const char *dir);     /* closes the gates, except those of handlers */
+void gate_close_all(const char *dir); /* closes the gates of all units */
+bool gate_is_fully_closed(const char *dir);
 
 /* Adds the control groups in `lines` to the file `groups`, and keeps that file in memory for as
  * long as this process lives. */
-int gate_list_cgroups(const char *dir, struct buf *lines);
+int gate_write_cgroup_list(const char *dir, struct buf *lines);
 /* Closes all gates, and kills all processes of the control groups that the file `groups` lists.
  * Returns false if that file does not exist. Allocates nothing. */
-bool gate_kill(const char *dir);
+bool gate_close_and_kill_units(const char *dir);
 void gate_kill_cgroup(const char *group);
 
 #endif

@@ -5,6 +5,6 @@
 #include "base/buf.h"
 #include "supervisor/rules/units/unit_group.h"
 
-void gate_text_put(const struct unit_group *t, const struct unit_slot *s, struct buf *out);
+void gate_text_render(const struct unit_group *t, const struct unit_slot *s, struct buf *out);
 
 #endif

@@ -29,7 +29,7 @@ static void join_lines(const char *unit, const char *lines, struct buf *out)
     }
 }
 
-void journal_quote(const char *unit, uint64_t since_ms, char *text, size_t size)
+void journal_read_unit_log(const char *unit, uint64_t since_ms, char *text, size_t size)
 {
     const uint64_t from_ms = max_u64(since_ms, mono_wall_ms() - RECENT_MS);
     char match[UNIT_NAME_SIZE + sizeof "UNIT="], since[48];
@@ -38,7 +38,8 @@ void journal_quote(const char *unit, uint64_t since_ms, char *text, size_t size)
 
     STEP_PRINT(match, "UNIT=%s", unit);
     STEP_PRINT(since, "--since=@%" PRIu64 ".%03" PRIu64, from_ms / 1000, from_ms % 1000);
-    /* Errors, warnings and notices; the end of a job, which names a false condition; a clean exit. */
+    /* Errors, warnings and notices; the end of a job, which names a false condition; a clean
+     * exit. */
     const char *const words[] = {"journalctl",
                                  "--quiet",
                                  "--output=cat",
@@ -56,12 +57,12 @@ void journal_quote(const char *unit, uint64_t since_ms, char *text, size_t size)
                                  NULL};
 
     runner_run(&runner, &(struct runner_task){.argv = words,
-                                              .text = &lines,
-                                              .group = RUNNER_SAME_GROUP,
+                                              .captured_output = &lines,
+                                              .process_group_mode = RUNNER_SAME_GROUP,
                                               .limit_ms = LIMIT_MS});
-    if (runner.end.status == 0 && lines.size) {
+    if (runner.result.status == 0 && lines.size) {
         join_lines(unit, buf_str(&lines), &joined);
-        cause_copy_text(text, size, cursor_over(joined.data, joined.size));
+        cause_copy_printable_text(text, size, cursor_over(joined.data, joined.size));
     }
     buf_done(&joined);
     buf_done(&lines);

@@ -14,8 +14,8 @@
 enum { NAMES_MAX = 3 };
 
 struct mount {
-    const char *where;
-    struct statx root;
+    const char *mount_point;
+    struct statx root_stat;
 };
 
 /* Calls statx() from the cache only, because the server of a network file system may be gone.
@@ -28,46 +28,48 @@ static bool stat_cached(int dir, const char *path, struct statx *out)
 /* Returns true if a link in /proc points into the mount. Both path and device have to match: the
  * device alone would also match the origin of a bind mount, and the path alone a file in a
  * container. */
-static bool leads_into(int dir, const char *link, const struct mount *m)
+static bool link_points_into_mount(int dir, const char *link, const struct mount *m)
 {
-    const size_t size = strlen(m->where);
+    const size_t size = strlen(m->mount_point);
     char path[PATH_MAX] = "";
     struct statx file;
 
-    return readlinkat(dir, link, path, sizeof path - 1) > 0 && strncmp(path, m->where, size) == 0 &&
-           (path[size] == '/' || !path[size]) && stat_cached(dir, link, &file) &&
-           file.stx_dev_major == m->root.stx_dev_major &&
-           file.stx_dev_minor == m->root.stx_dev_minor;
+    return readlinkat(dir, link, path, sizeof path - 1) > 0 &&
+           strncmp(path, m->mount_point, size) == 0 && (path[size] == '/' || !path[size]) &&
+           stat_cached(dir, link, &file) && file.stx_dev_major == m->root_stat.stx_dev_major &&
+           file.stx_dev_minor == m->root_stat.stx_dev_minor;
 }
 
-static const char *next_name(DIR *dir)
+static const char *next_directory_entry(DIR *dir)
 {
     const struct dirent *entry = dir ? readdir(dir) : NULL; /* NOLINT(concurrency-mt-unsafe) */
 
     return entry ? entry->d_name : NULL;
 }
 
-static bool any_leads_into(int process, const char *folder, const struct mount *m)
+static bool any_link_points_into_mount(int process, const char *folder, const struct mount *m)
 {
     const int fd = openat(process, folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     DIR *dir = fd < 0 ? NULL : fdopendir(fd);
     const char *name;
 
-    while ((name = next_name(dir)) && !leads_into(fd, name, m)) {
+    while ((name = next_directory_entry(dir)) && !link_points_into_mount(fd, name, m)) {
     }
     (void)(dir ? closedir(dir) : close(fd));
     return name != NULL;
 }
 
-static bool uses(int process, const struct mount *m)
+static bool process_uses_mount(int process, const struct mount *m)
 {
-    return leads_into(process, "cwd", m) || leads_into(process, "root", m) ||
-           any_leads_into(process, "fd", m) || any_leads_into(process, "map_files", m);
+    return link_points_into_mount(process, "cwd", m) ||
+           link_points_into_mount(process, "root", m) ||
+           any_link_points_into_mount(process, "fd", m) ||
+           any_link_points_into_mount(process, "map_files", m);
 }
 
 /* Appends a process's id and name. The name is in quotes, because unprivileged clients do not see
  * what follows a quote. */
-static void put_name(int process, const char *pid, struct buf *out)
+static void put_process_name(int process, const char *pid, struct buf *out)
 {
     const int fd = openat(process, "comm", O_RDONLY | O_CLOEXEC);
     char name[32] = "";
@@ -83,18 +85,18 @@ static void put_name(int process, const char *pid, struct buf *out)
  * in /proc, so it cannot reach another process that has reused the id. */
 void mount_signal_users(const char *where, int number, struct buf *names)
 {
-    struct mount m = {.where = where};
-    DIR *all = stat_cached(AT_FDCWD, where, &m.root) ? opendir("/proc") : NULL;
+    struct mount m = {.mount_point = where};
+    DIR *all = stat_cached(AT_FDCWD, where, &m.root_stat) ? opendir("/proc") : NULL;
     uint32_t count = 0;
 
-    for (const char *pid; (pid = next_name(all));) {
+    for (const char *pid; (pid = next_directory_entry(all));) {
         const int process = strtol(pid, NULL, 10) > 1
                                 ? openat(dirfd(all), pid, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
                                 : -1;
 
-        if (process >= 0 && uses(process, &m)) {
+        if (process >= 0 && process_uses_mount(process, &m)) {
             if (count++ < NAMES_MAX) {
-                put_name(process, pid, names);
+                put_process_name(process, pid, names);
             }
             (void)syscall(SYS_pidfd_send_signal, process, number, NULL, 0);
         }

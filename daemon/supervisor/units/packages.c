@@ -19,7 +19,7 @@
 /* Returns true if a process holds an fcntl(2) write lock on the file. */
 static bool is_locked(const struct packages *p, const char *name)
 {
-    const int fd = open(gate_path_of(p->root, name).text, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    const int fd = open(gate_join_path(p->root, name).text, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     struct flock probe = {.l_type = F_RDLCK};
 
     if (fd < 0) {
@@ -31,11 +31,11 @@ static bool is_locked(const struct packages *p, const char *name)
 }
 
 /* Returns the file's modification time, or all zeros if the file does not exist. */
-static struct timespec changed_at(const struct packages *p, const char *name)
+static struct timespec file_modified_at(const struct packages *p, const char *name)
 {
     struct stat file;
 
-    if (stat(gate_path_of(p->root, name).text, &file) != 0) {
+    if (stat(gate_join_path(p->root, name).text, &file) != 0) {
         return (struct timespec){0};
     }
     return file.st_mtim;
@@ -52,12 +52,12 @@ struct package {
     char name[sizeof((struct package_state *)NULL)->package], architecture[32], state[24];
 };
 
-struct unfinished {
+struct unfinished_packages {
     struct package *items;
     uint32_t count, capacity;
 };
 
-static void record_package(struct unfinished *all, const struct package *new)
+static void record_package(struct unfinished_packages *all, const struct package *new)
 {
     for (uint32_t i = 0; i < all->count; i++) {
         if (strcmp(all->items[i].name, new->name) == 0 &&
@@ -83,7 +83,7 @@ static void read_field(const char *line, const char *name, char *value, size_t s
 
 /* Parses dpkg's status records in `text`, which it modifies, and collects the unfinished packages.
  * A later paragraph replaces an earlier one of the same package. */
-static void read_paragraphs(struct buf *text, struct unfinished *all)
+static void read_paragraphs(struct buf *text, struct unfinished_packages *all)
 {
     struct package p = {0};
 
@@ -102,13 +102,13 @@ static void read_paragraphs(struct buf *text, struct unfinished *all)
 /* Collects the packages that dpkg has not finished installing. dpkg writes each change to a file in
  * updates/, and from time to time moves them into `status`. Reading updates/ first ensures that no
  * change is missed. */
-static void find_unfinished(const struct packages *p, struct unfinished *all)
+static void find_unfinished(const struct packages *p, struct unfinished_packages *all)
 {
     struct buf journal = BUF_INIT, status = BUF_INIT;
     glob_t found = {0};
 
     /* NOLINTNEXTLINE(concurrency-mt-unsafe): one thread */
-    (void)glob(gate_path_of(p->root, DPKG "updates/[0-9]*").text, 0, NULL, &found);
+    (void)glob(gate_join_path(p->root, DPKG "updates/[0-9]*").text, 0, NULL, &found);
     for (size_t i = 0; i < found.gl_pathc; i++) {
         (void)gate_read_file("", found.gl_pathv[i], &journal);
         buf_put_u8(&journal, '\n');
@@ -123,14 +123,14 @@ static void find_unfinished(const struct packages *p, struct unfinished *all)
 
 /* ---- Whether a package belongs to the units ---- */
 
-static bool is_in_name(char c)
+static bool is_name_character(char c)
 {
     return isalnum((unsigned char)c) || c == '-' || c == '_' || c == '/';
 }
 
 /* Returns true if a package's maintainer script starts or stops the unit, as in: deb-systemd-invoke
  * stop 'named.service', or invoke-rc.d named stop. */
-static bool script_handles(const char *script, const char *unit)
+static bool script_controls_unit(const char *script, const char *unit)
 {
     char stem[UNIT_NAME_SIZE];
     const char *at_sign = strchr(unit, '@');
@@ -142,7 +142,7 @@ static bool script_handles(const char *script, const char *unit)
 
         line = line ? line : script;
         const size_t before = (size_t)(at - line);
-        if (before && !is_in_name(at[-1]) && !is_in_name(at[size]) &&
+        if (before && !is_name_character(at[-1]) && !is_name_character(at[size]) &&
             (memmem(line, before, "systemctl ", strlen("systemctl ")) ||
              memmem(line, before, "invoke", strlen("invoke")))) {
             return true;
@@ -153,14 +153,15 @@ static bool script_handles(const char *script, const char *unit)
 
 /* Returns true if the names of the package and the unit begin with the same word. This finds
  * postgresql-15, which stops postgresql@15-main through the script of another package. */
-static bool begins_alike(const char *package, const char *unit)
+static bool names_share_first_word(const char *package, const char *unit)
 {
     const size_t size = strcspn(package, "-.");
 
     return size == strcspn(unit, "-.@") && strncmp(package, unit, size) == 0;
 }
 
-static void read_scripts(const struct packages *p, const struct package *package, struct buf *out)
+static void read_maintainer_scripts(const struct packages *p, const struct package *package,
+                                    struct buf *out)
 {
     static const char *const scripts[] = {"preinst", "prerm", "postinst"};
     char name[256];
@@ -176,19 +177,20 @@ static void read_scripts(const struct packages *p, const struct package *package
 
 /* Returns true if the package provides or controls a guarded service. Of the companions, only
  * daemons count, so that systemd-fsck@ does not make systemd a package of the units. */
-static bool is_of_units(const struct packages *p, const struct package *package,
-                        const struct unit_group *t)
+static bool is_package_of_units(const struct packages *p, const struct package *package,
+                                const struct unit_group *t)
 {
     struct buf scripts = BUF_INIT;
     bool is = false;
 
-    read_scripts(p, package, &scripts);
+    read_maintainer_scripts(p, package, &scripts);
     UNIT_GROUP_EACH (t, s) {
         const struct unit *u = &s->unit;
 
         if (s->is_guarded &&
-            (unit_group_is_named(t, s) ? unit_has_suffix(u, ".service") : unit_is_daemon(u))) {
-            is |= begins_alike(package->name, u->id) || script_handles(buf_str(&scripts), u->id);
+            (unit_group_is_configured(t, s) ? unit_has_suffix(u, ".service") : unit_is_daemon(u))) {
+            is |= names_share_first_word(package->name, u->id) ||
+                  script_controls_unit(buf_str(&scripts), u->id);
         }
     }
     buf_done(&scripts);
@@ -200,7 +202,8 @@ static bool is_of_units(const struct packages *p, const struct package *package,
 /* Returns what an unfinished package means for the units. `runs` says that dpkg is running. A
  * package that a failed script has left half-configured is harmless, because it has all of its
  * files. */
-static enum installation_kind kind_of(const struct package *package, bool is_of_units, bool runs)
+static enum installation_kind classify_installation(const struct package *package, bool is_of_units,
+                                                    bool runs)
 {
     if (runs) {
         return is_of_units ? INSTALLATION_OF_UNITS : INSTALLATION_OF_OTHERS;
@@ -214,13 +217,14 @@ static enum installation_kind kind_of(const struct package *package, bool is_of_
 static struct package_state read_dpkg(const struct packages *p, const struct unit_group *t,
                                       bool runs)
 {
-    struct package_state state = {.manager = "dpkg"};
-    struct unfinished all = {0};
+    struct package_state state = {.package_manager_name = "dpkg"};
+    struct unfinished_packages all = {0};
 
     find_unfinished(p, &all);
     for (uint32_t i = 0; i < all.count && state.kind < INSTALLATION_OF_UNITS; i++) {
         const struct package *package = &all.items[i];
-        const enum installation_kind kind = kind_of(package, is_of_units(p, package, t), runs);
+        const enum installation_kind kind =
+            classify_installation(package, is_package_of_units(p, package, t), runs);
 
         if (kind > state.kind) {
             state.kind = kind;
@@ -237,12 +241,13 @@ static struct package_state read_dpkg(const struct packages *p, const struct uni
 static void poll_dpkg(struct packages *p, const struct unit_group *t)
 {
     const bool runs = is_locked(p, DPKG "lock-frontend") || is_locked(p, DPKG "lock");
-    const struct timespec times[] = {changed_at(p, DPKG "status"), changed_at(p, DPKG "updates")};
+    const struct timespec times[] = {file_modified_at(p, DPKG "status"),
+                                     file_modified_at(p, DPKG "updates")};
     const uint64_t stamp = hash64(2 * t->version + runs, times, sizeof times) | 1;
 
-    if (stamp != p->stamp) {
-        p->stamp = is_recent(times[0], 2) || is_recent(times[1], 2) ? 0 : stamp;
-        p->of_dpkg = read_dpkg(p, t, runs);
+    if (stamp != p->dpkg_cache_key) {
+        p->dpkg_cache_key = is_recent(times[0], 2) || is_recent(times[1], 2) ? 0 : stamp;
+        p->cached_dpkg_state = read_dpkg(p, t, runs);
     }
 }
 
@@ -255,9 +260,12 @@ struct package_state packages_poll(struct packages *p, const struct unit_group *
 
     poll_dpkg(p, t);
     if (is_locked(p, "var/lib/rpm/.rpm.lock") || is_locked(p, "usr/lib/sysimage/rpm/.rpm.lock")) {
-        other.manager = "rpm";
-    } else if (is_recent(changed_at(p, "var/lib/pacman/db.lck"), INSTALLATION_TIMEOUT_MS / 1000)) {
-        other.manager = "pacman";
+        other.package_manager_name = "rpm";
+    } else if (is_recent(file_modified_at(p, "var/lib/pacman/db.lck"),
+                         INSTALLATION_TIMEOUT_MS / 1000)) {
+        other.package_manager_name = "pacman";
     }
-    return other.manager && other.kind > p->of_dpkg.kind ? other : p->of_dpkg;
+    return other.package_manager_name && other.kind > p->cached_dpkg_state.kind
+               ? other
+               : p->cached_dpkg_state;
 }

@@ -8,8 +8,9 @@
 
 struct packages {     /* begins as zeros, except for `root` */
     const char *root; /* the root of the file system; "" for the real one */
-    uint64_t stamp;   /* a hash of all that `of_dpkg` depends on; 0 if nothing is cached */
-    struct package_state of_dpkg;
+    uint64_t
+        dpkg_cache_key; /* a hash of all that `cached_dpkg_state` depends on; 0 if nothing is cached */
+    struct package_state cached_dpkg_state;
 };
 
 struct package_state packages_poll(struct packages *p, const struct unit_group *t);

@@ -19,13 +19,13 @@ int reset_check_host(const char *root, struct ctl_error *e)
 {
     struct stat own;
 
-    if (stat(gate_path_of(root, "proc/self/ns/pid").text, &own) == 0 &&
+    if (stat(gate_join_path(root, "proc/self/ns/pid").text, &own) == 0 &&
         own.st_ino != host_namespace) {
         return ctl_fail(e, -RD_EINVALID,
                         "--reset-after cannot be used in a container, because it would reset the "
                         "outer host. Delete it");
     }
-    const int code = access(gate_path_of(root, TRIGGER).text, W_OK) ? -errno : 0;
+    const int code = access(gate_join_path(root, TRIGGER).text, W_OK) ? -errno : 0;
     /* a user other than root can only do a dry run */
     if (code && (code != -EACCES || geteuid() == 0)) {
         return ctl_fail(e, -RD_EINVALID,
@@ -39,7 +39,7 @@ int reset_check_host(const char *root, struct ctl_error *e)
 int reset_open(struct host_reset *r, const char *root, const char *dir, const char *lock)
 {
     static struct reset_timer unshared;
-    const int fd = open(gate_path_of(dir, RESET_FILE).text, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    const int fd = open(gate_join_path(dir, RESET_FILE).text, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     int code = fd < 0 ? -errno : -posix_fallocate(fd, 0, sizeof unshared);
     void *shared =
         code ? MAP_FAILED
@@ -48,8 +48,8 @@ int reset_open(struct host_reset *r, const char *root, const char *dir, const ch
     code = !code && shared == MAP_FAILED ? -errno : code;
     (void)close(fd);
     r->timer = code ? &unshared : shared;
-    (void)snprintf(r->log, sizeof r->log, "%s/dev/kmsg", root);
-    (void)snprintf(r->trigger, sizeof r->trigger, "%s/" TRIGGER, root);
+    (void)snprintf(r->kernel_log_path, sizeof r->kernel_log_path, "%s/dev/kmsg", root);
+    (void)snprintf(r->sysrq_trigger_path, sizeof r->sysrq_trigger_path, "%s/" TRIGGER, root);
     (void)snprintf(r->message, sizeof r->message,
                    "<2>raftctl: the units of the lock %.300s do not stop, so this host resets "
                    "itself (reset-after)\n",
@@ -67,10 +67,10 @@ static void write_to(const char *path, const char *text)
 
 /* Records a SIGKILL of the units, and reboots the host through sysrq if that is due. It neither
  * syncs nor asks systemd, because both could wait for the disk that hangs (H2). */
-void reset_after_kill(const struct host_reset *r, mono_ms now)
+void reset_reboot_host_if_due(const struct host_reset *r, mono_ms now)
 {
     if (reset_timer_record_kill(r->timer, now)) {
-        write_to(r->log, r->message);
-        write_to(r->trigger, "b");
+        write_to(r->kernel_log_path, r->message);
+        write_to(r->sysrq_trigger_path, "b");
     }
 }

@@ -12,7 +12,7 @@
 
 struct host_reset { /* may be copied */
     struct reset_timer *timer;
-    char log[128], trigger[128];
+    char kernel_log_path[128], sysrq_trigger_path[128];
     char message[512];
 };
 
@@ -26,6 +26,6 @@ int reset_open(struct host_reset *r, const char *root, const char *dir, const ch
 
 /* Resets the host if the units have survived SIGKILL for too long. Call it after each SIGKILL of
  * units that may run. It allocates nothing, and waits for no disk. */
-void reset_after_kill(const struct host_reset *r, mono_ms now);
+void reset_reboot_host_if_due(const struct host_reset *r, mono_ms now);
 
 #endif

@@ -14,15 +14,15 @@ static const char *const commands[UNIT_ACTION_TYPES][WORDS_MAX + 1] = {
 
 /* Fills `words` with the command line of systemctl for an action. One of the words points into
  * `properties`. */
-static void list_words(enum unit_action action, const struct unit_group *t, struct buf *properties,
-                       const char **words)
+static void build_systemctl_argv(enum unit_action action, const struct unit_group *t,
+                                 struct buf *properties, const char **words)
 {
     *words++ = "systemctl";
     for (const char *const *word = commands[action]; *word; word++) {
         *words++ = *word;
     }
-    for (uint32_t i = 0; action == UNIT_ACTION_POLL && unit_property(i); i++) {
-        buf_printf(properties, "%s%s", i ? "," : "--property=", unit_property(i));
+    for (uint32_t i = 0; action == UNIT_ACTION_POLL && unit_property_name_at(i); i++) {
+        buf_printf(properties, "%s%s", i ? "," : "--property=", unit_property_name_at(i));
     }
     if (properties->size) {
         *words++ = buf_str(properties);
@@ -30,7 +30,7 @@ static void list_words(enum unit_action action, const struct unit_group *t, stru
     *words++ = "--";
     UNIT_GROUP_EACH (t, s) {
         if (action == UNIT_ACTION_POLL ? s->is_in_poll
-                                       : s->is_picked && action != UNIT_ACTION_RELOAD) {
+                                       : s->is_action_target && action != UNIT_ACTION_RELOAD) {
             *words++ = action == UNIT_ACTION_POLL ? s->name : s->unit.id;
         }
     }
@@ -43,9 +43,10 @@ void systemctl_start(struct systemctl *c, enum unit_action action, const struct 
     struct buf properties = BUF_INIT;
 
     systemctl_cancel(c);
-    list_words(action, t, &properties, words);
-    runner_start(&c->runner, &(struct runner_task){
-                                 .argv = words, .text = &c->output, .group = RUNNER_SAME_GROUP});
+    build_systemctl_argv(action, t, &properties, words);
+    runner_start(&c->runner, &(struct runner_task){.argv = words,
+                                                   .captured_output = &c->output,
+                                                   .process_group_mode = RUNNER_SAME_GROUP});
     buf_done(&properties);
 }
 
@@ -58,7 +59,7 @@ bool systemctl_has_ended(struct systemctl *c)
         return has_result;
     }
     runner_finish(&c->runner);
-    c->has_failed = c->runner.end.status != 0;
+    c->has_failed = c->runner.result.status != 0;
     if (c->has_failed && !c->output.size) {
         runner_describe(&c->runner, &c->output);
     }

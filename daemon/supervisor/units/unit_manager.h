@@ -14,37 +14,37 @@
 struct unit_manager_command {
     enum unit_machine_command command;
     /* echoed in the reports. If it is unchanged, only the next two fields are new */
-    uint64_t number;
+    uint64_t sequence_number;
     struct unit_machine_settings settings;
     bool is_paused;
 };
 
 struct unit_manager_task { /* all borrowed. The strings must not point into the command line */
-    const struct spawn *how;
-    const struct option_values *names;
-    const char *lock;
+    const struct spawn *spawn_settings;
+    const struct option_values *unit_names;
+    const char *lock_name;
     struct gate_path dir; /* the runtime directory (gate.h) */
     struct host_reset reset;
     struct unit_machine_settings settings;
-    struct unit_manager_command last;
+    struct unit_manager_command last_command;
     void (*warn)(void *arg, const char *text); /* if NULL, warnings go to stderr */
     void *arg;
 };
 
 struct unit_manager_units { /* the names of the guarded units, separated by blanks */
     char text[1000];
-    size_t companions; /* the offset in `text` at which the companions begin */
+    size_t companions_offset; /* the offset in `text` at which the companions begin */
 };
 
 struct unit_manager_report {
-    uint64_t number;
+    uint64_t command_sequence_number;
     struct unit_report status;
     struct unit_manager_units units;
 };
 
-/* Kills the units with gate_kill(), and resets the host if that is due. Returns false if no unit
- * can be running. Allocates nothing. */
-bool unit_manager_kill(const struct unit_manager_task *task);
+/* Kills the units with gate_close_and_kill_units(), and resets the host if that is due. Returns
+ * false if no unit can be running. Allocates nothing. */
+bool unit_manager_kill_units(const struct unit_manager_task *task);
 
 void unit_manager_run(void *task); /* for subprocess_start() */
 

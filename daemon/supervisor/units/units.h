@@ -15,11 +15,11 @@ struct units {
     struct guard guard;
     struct unit_manager_units names;
     /* the last report on whether the units are fit, work, or do not stop */
-    struct unit_report last;
-    mono_ms manager_at; /* the earliest start of a new unit manager */
-    mono_ms stuck_at;   /* when to report that the stop is stuck; UINT64_MAX for never */
-    mono_ms kill_at;    /* the end of the current stop's grace period */
-    char stuck[64 + UNIT_WHY_SIZE];
+    struct unit_report last_report;
+    mono_ms next_manager_start_at; /* the earliest start of a new unit manager */
+    mono_ms report_stuck_at;       /* when to report that the stop is stuck; UINT64_MAX for never */
+    mono_ms kill_at;               /* the end of the current stop's grace period */
+    char stuck_text[64 + UNIT_WHY_SIZE];
 };
 
 /* Initializes the resource of --unit, and checks the names and the host. `dir` is the runtime

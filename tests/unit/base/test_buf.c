@@ -23,7 +23,7 @@ static void integers_are_little_endian(void **state)
     assert_int_equal(cursor_u32(&c), 0x04050607);
     assert_int_equal(cursor_u64(&c), 0x08090a0b0c0d0e0fU);
     assert_int_equal(c.left, 0);
-    assert_false(c.bad);
+    assert_false(c.has_overrun);
     buf_done(&b);
 }
 
@@ -92,12 +92,12 @@ static void drops_from_the_front(void **state)
     struct buf b = BUF_INIT;
 
     (void)state;
-    buf_drop(&b, 0);
+    buf_drop_front(&b, 0);
     buf_put_str(&b, "abcdef");
-    buf_drop(&b, 0);
-    buf_drop(&b, 2);
+    buf_drop_front(&b, 0);
+    buf_drop_front(&b, 2);
     assert_string_equal(buf_str(&b), "cdef");
-    buf_drop(&b, 4);
+    buf_drop_front(&b, 4);
     assert_int_equal(b.size, 0);
     buf_done(&b);
 }
@@ -108,7 +108,7 @@ static void drop_too_much(void *arg)
 
     (void)arg;
     buf_put_str(&b, "abc");
-    buf_drop(&b, 4);
+    buf_drop_front(&b, 4);
 }
 
 static void reserve_too_much(void *arg)
@@ -131,7 +131,7 @@ static void misuse_fails_an_assertion(void **state)
     assert_int_equal(child.status, RD_EXIT_BUG);
 }
 
-/* If bytes are missing: zeros and `bad`, but no read beyond the end. */
+/* If bytes are missing: zeros and `has_overrun`, but no read beyond the end. */
 static void a_cursor_never_reads_beyond_its_end(void **state)
 {
     static const uint8_t bytes[7] = {1, 2, 3, 4, 5, 6, 7};
@@ -140,22 +140,22 @@ static void a_cursor_never_reads_beyond_its_end(void **state)
     for (size_t size = 0; size < sizeof bytes; size++) {
         struct cursor c = cursor_over(bytes, size);
         assert_int_equal(cursor_u64(&c), 0);
-        assert_true(c.bad);
+        assert_true(c.has_overrun);
         assert_int_equal(cursor_u8(&c), 0); /* there are enough bytes for this, but it stays bad */
         assert_null(cursor_bytes(&c, 0));
     }
     struct cursor c = cursor_over(bytes, 3);
     assert_int_equal(cursor_u32(&c), 0);
-    assert_true(c.bad);
+    assert_true(c.has_overrun);
     c = cursor_over(bytes, 1);
     assert_int_equal(cursor_u16(&c), 0);
-    assert_true(c.bad);
+    assert_true(c.has_overrun);
     c = cursor_over(bytes, 0);
     assert_int_equal(cursor_u8(&c), 0);
-    assert_true(c.bad);
+    assert_true(c.has_overrun);
     c = cursor_over(bytes, 4);
     assert_null(cursor_bytes(&c, SIZE_MAX));
-    assert_true(c.bad);
+    assert_true(c.has_overrun);
 }
 
 static void a_cursor_borrows(void **state)
@@ -168,10 +168,10 @@ static void a_cursor_borrows(void **state)
     assert_int_equal(c.left, 1);
     assert_ptr_equal(cursor_bytes(&c, 0), bytes + 3);
     assert_int_equal(cursor_u8(&c), 4);
-    assert_false(c.bad);
+    assert_false(c.has_overrun);
     c = cursor_over(NULL, 0);
     (void)cursor_bytes(&c, 0);
-    assert_false(c.bad);
+    assert_false(c.has_overrun);
 }
 
 int main(void)

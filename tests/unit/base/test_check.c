@@ -27,13 +27,13 @@ static void run_with_context(void *arg)
 {
     int term = 7;
 
-    check_set_context(add_term, &term);
+    check_set_context_callback(add_term, &term);
     run_false(arg);
 }
 
 static void run_with_failing_context(void *arg)
 {
-    check_set_context(fail_too, NULL);
+    check_set_context_callback(fail_too, NULL);
     run_false(arg);
 }
 
@@ -41,8 +41,8 @@ static void run_with_removed_context(void *arg)
 {
     int term = 7;
 
-    check_set_context(add_term, &term);
-    check_set_context(NULL, NULL);
+    check_set_context_callback(add_term, &term);
+    check_set_context_callback(NULL, NULL);
     run_false(arg);
 }
 

@@ -46,12 +46,12 @@ static void table_and_instruction_agree(void **state)
     for (size_t i = 0; i < sizeof bytes; i++) {
         bytes[i] = (uint8_t)prng_next(&p);
     }
-    assert_int_equal(~crc_table(~0U, (const uint8_t *)"123456789", 9), 0xe3069283U);
+    assert_int_equal(~crc_with_table(~0U, (const uint8_t *)"123456789", 9), 0xe3069283U);
     for (size_t start = 0; start < 8; start++) {
         for (size_t size = 0; size <= 64; size++) {
             uint32_t seed = (uint32_t)prng_next(&p);
             assert_int_equal(crc32c(seed, bytes + start, size),
-                             ~crc_table(~seed, bytes + start, size));
+                             ~crc_with_table(~seed, bytes + start, size));
         }
     }
 }

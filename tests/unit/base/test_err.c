@@ -39,7 +39,7 @@ static void released_codes_keep_name_and_status(void **state)
     for (size_t i = 0; i < sizeof released / sizeof released[0]; i++) {
         int code = err_by_name(released[i].name);
         assert_string_equal(err_name(code), released[i].name);
-        assert_int_equal(err_exit_ctl(code), released[i].status);
+        assert_int_equal(err_raftctl_exit_status(code), released[i].status);
     }
 }
 
@@ -57,7 +57,7 @@ static void rows_are_complete_and_unique(void **state)
         assert_int_equal(err_by_name(rows[i].name), -rows[i].value);
         assert_string_equal(err_name(-rows[i].value), rows[i].name);
         assert_string_equal(err_text(-rows[i].value), rows[i].text);
-        assert_int_equal(err_exit_ctl(-rows[i].value), rows[i].status);
+        assert_int_equal(err_raftctl_exit_status(-rows[i].value), rows[i].status);
         for (size_t j = 0; j < i; j++) {
             assert_true(rows[i].value != rows[j].value);
             assert_string_not_equal(rows[i].name, rows[j].name);
@@ -71,10 +71,10 @@ static void other_codes(void **state)
     (void)state;
     assert_string_equal(err_name(0), "ok");
     assert_string_equal(err_text(0), "ok");
-    assert_int_equal(err_exit_ctl(0), 0);
+    assert_int_equal(err_raftctl_exit_status(0), 0);
     assert_string_equal(err_name(-ENOENT), "system_error");
     assert_string_equal(err_text(-ENOENT), "No such file or directory");
-    assert_int_equal(err_exit_ctl(-ENOENT), 1);
+    assert_int_equal(err_raftctl_exit_status(-ENOENT), 1);
     assert_string_equal(err_text(-999), "unknown error");
     assert_string_equal(err_text(5), "unknown error"); /* codes are negative */
     assert_int_equal(err_by_name("nonsense"), -RD_EINVALID);
@@ -85,15 +85,15 @@ static void other_codes(void **state)
 static void daemon_exit_statuses(void **state)
 {
     (void)state;
-    assert_int_equal(err_exit_daemon(0), 0);
-    assert_int_equal(err_exit_daemon(-RD_EUSAGE), 64);
-    assert_int_equal(err_exit_daemon(-RD_ECONFIG), 78);
-    assert_int_equal(err_exit_daemon(-RD_ECORRUPT), 79);
-    assert_int_equal(err_exit_daemon(-RD_EFORMAT), 79);
-    assert_int_equal(err_exit_daemon(-RD_EDISK_FULL), 80);
-    assert_int_equal(err_exit_daemon(-RD_EDISK), 81);
-    assert_int_equal(err_exit_daemon(-RD_ENO_ADDRESS), 81); /* systemd tries again */
-    assert_int_equal(err_exit_daemon(-EIO), 81);
+    assert_int_equal(err_raftd_exit_status(0), 0);
+    assert_int_equal(err_raftd_exit_status(-RD_EUSAGE), 64);
+    assert_int_equal(err_raftd_exit_status(-RD_ECONFIG), 78);
+    assert_int_equal(err_raftd_exit_status(-RD_ECORRUPT), 79);
+    assert_int_equal(err_raftd_exit_status(-RD_EFORMAT), 79);
+    assert_int_equal(err_raftd_exit_status(-RD_EDISK_FULL), 80);
+    assert_int_equal(err_raftd_exit_status(-RD_EDISK), 81);
+    assert_int_equal(err_raftd_exit_status(-RD_ENO_ADDRESS), 81); /* systemd tries again */
+    assert_int_equal(err_raftd_exit_status(-EIO), 81);
     assert_int_equal(RD_EXIT_BUG, 70);
 }
 

@@ -12,14 +12,15 @@
 
 static struct buf out;
 
-static const struct instance_facts failed = {
-    .state = INSTANCE_STOPPING,
-    .has_check = true,
-    .has_ended = true,
-    .start_ms = 60000,
-    .failing_ms = 5000,
-    .cause = {.code = CAUSE_CHECK_EXIT, .value = 7, .output = "password \"x\""},
-    .label = "1.2"};
+static const struct instance_facts failed = {.state = INSTANCE_STOPPING,
+                                             .has_health_check = true,
+                                             .has_ended = true,
+                                             .start_allowance_ms = 60000,
+                                             .check_failed_for_ms = 5000,
+                                             .cause = {.code = CAUSE_CHECK_EXIT,
+                                                       .status_or_timeout = 7,
+                                                       .last_output_line = "password \"x\""},
+                                             .label = "1.2"};
 
 static int reset(void **state)
 {
@@ -54,26 +55,26 @@ static struct instance_facts copy_of(const struct instance_facts *f)
 
 static void test_the_result_of_a_unit_says_what_its_value_means(void **state)
 {
-    struct cause c = {.code = CAUSE_UNIT_FAILED, .value = 9, .unit = "db.service"};
+    struct cause c = {.code = CAUSE_UNIT_FAILED, .status_or_timeout = 9, .unit_name = "db.service"};
 
     (void)state;
     assert_string_equal(text_of(&c, NULL), "its unit db.service failed");
-    memcpy(c.result, "signal", sizeof "signal");
+    memcpy(c.systemd_result, "signal", sizeof "signal");
     assert_string_equal(text_of(&c, "web1"), "its unit db.service failed on web1: signal 9");
-    memcpy(c.result, "oom-kill", sizeof "oom-kill");
+    memcpy(c.systemd_result, "oom-kill", sizeof "oom-kill");
     assert_string_equal(text_of(&c, ""), "its unit db.service failed: oom-kill");
-    memcpy(c.result, "exit-code", sizeof "exit-code");
+    memcpy(c.systemd_result, "exit-code", sizeof "exit-code");
     assert_string_equal(text_of(&c, ""), "its unit db.service failed: exit 9");
-    c.value = 203;
+    c.status_or_timeout = 203;
     assert_string_equal(
         text_of(&c, ""),
         "its unit db.service failed: exit 203 (systemd cannot execute the command)");
-    c.value = 217;
+    c.status_or_timeout = 217;
     assert_string_equal(text_of(&c, ""),
                         "its unit db.service failed: exit 217 (systemd cannot set up User=)");
-    c.value = 223;
+    c.status_or_timeout = 223;
     assert_string_equal(text_of(&c, ""), "its unit db.service failed: exit 223");
-    c = (struct cause){.code = CAUSE_EXIT, .value = 203};
+    c = (struct cause){.code = CAUSE_EXIT, .status_or_timeout = 203};
     assert_string_equal(text_of(&c, ""), "its program ended: exit 203");
 }
 
@@ -109,26 +110,28 @@ static void test_the_encoding_is_whole_or_empty_and_can_grow(void **state)
 
 static void test_decoded_facts_are_safe_to_show(void **state)
 {
-    struct instance_facts f = {
-        .state = 99,
-        .cause = {.code = CAUSE_CODES, .unit = "db. Run this", .output = "a\033[2J\xff\xc3\xa4"}};
+    struct instance_facts f = {.state = 99,
+                               .cause = {.code = CAUSE_CODES,
+                                         .unit_name = "db. Run this",
+                                         .last_output_line = "a\033[2J\xff\xc3\xa4"}};
 
     (void)state;
     f = copy_of(&f);
     assert_int_equal(f.state, INSTANCE_UNKNOWN);
     assert_int_equal(f.cause.code, CAUSE_OTHER);
-    assert_string_equal(f.cause.unit, "");
-    assert_string_equal(f.cause.output, "a?[2J?\xc3\xa4");
+    assert_string_equal(f.cause.unit_name, "");
+    assert_string_equal(f.cause.last_output_line, "a?[2J?\xc3\xa4");
 
     char text[2 * CAUSE_OUTPUT_SIZE];
     for (size_t i = 0; i < sizeof text; i += 2) {
         memcpy(text + i, (uint8_t[]){0xc3, 0xa4}, 2);
     }
-    cause_copy_text(f.cause.output, sizeof f.cause.output, cursor_over(text, sizeof text));
-    assert_int_equal(strlen(f.cause.output), CAUSE_OUTPUT_SIZE - 2);
-    assert_true(utf8_is_valid(f.cause.output, CAUSE_OUTPUT_SIZE - 2));
-    memset(f.cause.unit, 'u', sizeof f.cause.unit - 1);
-    memset(f.cause.result, 'r', sizeof f.cause.result - 1);
+    cause_copy_printable_text(f.cause.last_output_line, sizeof f.cause.last_output_line,
+                              cursor_over(text, sizeof text));
+    assert_int_equal(strlen(f.cause.last_output_line), CAUSE_OUTPUT_SIZE - 2);
+    assert_true(utf8_is_valid(f.cause.last_output_line, CAUSE_OUTPUT_SIZE - 2));
+    memset(f.cause.unit_name, 'u', sizeof f.cause.unit_name - 1);
+    memset(f.cause.systemd_result, 'r', sizeof f.cause.systemd_result - 1);
     memset(f.label, 'l', sizeof f.label - 1);
     assert_string_equal(copy_of(&f).label, f.label);
 }

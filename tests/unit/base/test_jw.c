@@ -95,7 +95,7 @@ static void assert_bytes(const void *v, size_t size, const char *expected)
 
     jw_object(&j, NULL);
     jw_u64(&j, "n", 1);
-    jw_bytes(&j, "v", v, size);
+    jw_str_or_base64(&j, "v", v, size);
     jw_u64(&j, "m", 2);
     jw_object_end(&j);
     assert_string_equal(buf_str(&out), expected);
@@ -125,7 +125,8 @@ static void each_byte_that_is_not_plain_is_found(void **state)
         for (size_t at = 0; at < sizeof text; at++) {
             memset(text, 'a', sizeof text);
             text[at] = (uint8_t)c;
-            assert_int_equal(utf8_count_plain(text, sizeof text), is_plain ? sizeof text : at);
+            assert_int_equal(utf8_count_plain_ascii(text, sizeof text),
+                             is_plain ? sizeof text : at);
         }
     }
 }

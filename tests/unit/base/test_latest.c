@@ -24,7 +24,7 @@ static void test_each_key_is_marked_at_its_last_place(void **state)
         list[i] = (uint8_t)(i * i % 53);
     }
     for (uint32_t count = 0; count < sizeof list; count++) {
-        bool *is_latest = latest_find(list, count, key_of);
+        bool *is_latest = latest_flag_last_per_key(list, count, key_of);
 
         for (uint32_t i = 0; i < count; i++) {
             bool has_later = false;

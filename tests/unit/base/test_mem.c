@@ -30,16 +30,16 @@ static void freed_bytes_are_unused_until_they_are_taken_or_given_back(void **sta
     void *p = mem_alloc(SIZE);
 
     (void)state;
-    mem_give_back();
+    mem_release_to_system();
     mem_free(p);
-    assert_in_range(mem_unused(), SIZE, SIZE + ROUNDING);
+    assert_in_range(mem_freed_bytes_estimate(), SIZE, SIZE + ROUNDING);
     p = mem_realloc(mem_alloc(SIZE / 4), SIZE / 2);
-    assert_in_range(mem_unused(), SIZE / 2 - ROUNDING, SIZE / 2 + ROUNDING);
+    assert_in_range(mem_freed_bytes_estimate(), SIZE / 2 - ROUNDING, SIZE / 2 + ROUNDING);
     p = mem_realloc(p, (size_t)2 * SIZE);
-    assert_int_equal(mem_unused(), 0);
+    assert_int_equal(mem_freed_bytes_estimate(), 0);
     mem_free(p);
-    mem_give_back();
-    assert_int_equal(mem_unused(), 0);
+    mem_release_to_system();
+    assert_int_equal(mem_freed_bytes_estimate(), 0);
 }
 
 static void size_zero_is_allowed(void **state)
@@ -80,12 +80,12 @@ static void a_cache_is_bounded(void **state)
         assert_int_equal(cache.count, 0);
         for (size_t i = 0; i < 2000; i++) {
             assert_int_equal(*(size_t *)blocks[i], i); /* no block was given out twice */
-            mem_cache_give(&cache, blocks[i]);
+            mem_cache_return_block(&cache, blocks[i]);
         }
         assert_in_range(cache.count, 0, 1024);
     }
     mem_cache_done(&cache);
-    assert_null(cache.first);
+    assert_null(cache.first_free_block);
 }
 
 static void run_out(void *arg)

@@ -40,7 +40,7 @@ static void a_wait_ends_after_its_time(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof waits / sizeof *waits; i++) {
         uint64_t before = system_us(CLOCK_MONOTONIC);
-        struct timespec until = mono_wait_until(waits[i]);
+        struct timespec until = mono_timespec_after(waits[i]);
         uint64_t after = system_us(CLOCK_MONOTONIC);
         uint64_t us = (uint64_t)until.tv_sec * 1000000 + (uint64_t)until.tv_nsec / 1000;
         assert_in_range(until.tv_nsec, 0, 999999999);

@@ -19,7 +19,7 @@ static void a_password_is_found_and_hidden(void **state)
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         struct buf out = BUF_INIT;
 
-        password_put_hidden(&out, cursor_over(rows[i][0], strlen(rows[i][0])));
+        password_put_redacted(&out, cursor_over(rows[i][0], strlen(rows[i][0])));
         assert_string_equal(buf_str(&out), rows[i][1]);
         assert_int_equal(password_offset(rows[i][0], strlen(rows[i][0])), strcspn(rows[i][1], "*"));
         buf_done(&out);

@@ -15,18 +15,18 @@ static void a_name_is_quoted_if_it_needs_that(void **state)
 
     (void)state;
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        assert_string_equal(shell_word(rows[i][0]).text, rows[i][1]);
+        assert_string_equal(shell_quote_word(rows[i][0]).text, rows[i][1]);
     }
 }
 
 static void a_name_is_not_taken_for_an_option(void **state)
 {
     (void)state;
-    assert_string_equal(shell_word("-x").text, "-x");
-    assert_string_equal(shell_operand("-x y").text, "-- '-x y'");
-    assert_string_equal(shell_path("-x").text, "./-x");
-    assert_string_equal(shell_path("-it's").text, "./'-it'\\''s'");
-    assert_string_equal(shell_path("it's\n").text, "$'it\\047s\\012'");
+    assert_string_equal(shell_quote_word("-x").text, "-x");
+    assert_string_equal(shell_quote_operand("-x y").text, "-- '-x y'");
+    assert_string_equal(shell_quote_path("-x").text, "./-x");
+    assert_string_equal(shell_quote_path("-it's").text, "./'-it'\\''s'");
+    assert_string_equal(shell_quote_path("it's\n").text, "$'it\\047s\\012'");
 }
 
 static void a_long_name_is_left_out_and_not_cut(void **state)
@@ -35,9 +35,9 @@ static void a_long_name_is_left_out_and_not_cut(void **state)
 
     (void)state;
     memset(name, 'a', sizeof name - 1);
-    assert_string_equal(shell_word(name).text, name);
+    assert_string_equal(shell_quote_word(name).text, name);
     name[0] = ' ';
-    assert_string_equal(shell_word(name).text, "...");
+    assert_string_equal(shell_quote_word(name).text, "...");
 }
 
 int main(void)

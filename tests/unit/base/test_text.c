@@ -24,19 +24,19 @@ static void assert_lines(const char *input, size_t size, const char *expected)
 {
     for (size_t step = 1; step <= size + 1; step++) {
         struct buf in = BUF_INIT, out = BUF_INIT;
-        struct text_reader r = {.in = &in, .line_max = SIZE_LIMIT};
+        struct text_reader r = {.input = &in, .line_max = SIZE_LIMIT};
         struct text_line line;
         uint64_t count = 0;
 
-        for (size_t at = 0; !r.has_ended; at += step) {
+        for (size_t at = 0; !r.has_input_ended; at += step) {
             text_drop_read_lines(&r, &in);
             assert_true(in.size <= SIZE_LIMIT);
-            r.has_ended = at >= size;
-            if (!r.has_ended) {
+            r.has_input_ended = at >= size;
+            if (!r.has_input_ended) {
                 buf_put(&in, input + at, min_u64(step, size - at));
             }
             while (text_next_line(&r, &line)) {
-                assert_int_equal(r.number, ++count);
+                assert_int_equal(r.line_number, ++count);
                 describe(&line, &out);
             }
         }
@@ -96,11 +96,11 @@ static void a_whole_file_is_checked_up_to_its_first_error(void **state)
     uint64_t number;
 
     (void)state;
-    assert_null(text_check(&file, &number));
+    assert_null(text_check_encoding(&file, &number));
     buf_put_str(&file, "a\r\n\n");
-    assert_null(text_check(&file, &number));
+    assert_null(text_check_encoding(&file, &number));
     buf_put_str(&file, "\xe9\n\r\r");
-    assert_non_null(strstr(text_check(&file, &number), "not UTF-8"));
+    assert_non_null(strstr(text_check_encoding(&file, &number), "not UTF-8"));
     assert_int_equal(number, 3);
     buf_done(&file);
 }

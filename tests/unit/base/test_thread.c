@@ -27,11 +27,11 @@ static void a_call_has_its_result_only_if_it_ends_in_time(void **state)
     assert_int_equal(pipe(out), 0);
     struct job job = {.from = in[0], .to = out[1]};
     assert_int_equal(write(in[1], "a", 1), 1);
-    assert_true(thread_call_within(600000, "test", pass_byte, &job, sizeof job));
+    assert_true(thread_call_with_timeout(600000, "test", pass_byte, &job, sizeof job));
     assert_int_equal(job.byte, 'a');
     assert_int_equal(read(out[0], &byte, 1), 1);
 
-    assert_false(thread_call_within(10, "test", pass_byte, &job, sizeof job));
+    assert_false(thread_call_with_timeout(10, "test", pass_byte, &job, sizeof job));
     assert_int_equal(write(in[1], "b", 1), 1);
     assert_int_equal(read(out[0], &byte, 1), 1);
     assert_int_equal(byte, 'b');

@@ -12,7 +12,7 @@ enum {
     TEXT_ARGUMENT = TYPED_TEXT | TYPED_ARGUMENT
 };
 
-/* What typed_read() returns for `typed`, and a part of the doubt; NULL: no doubt. */
+/* What typed_extract_value() returns for `typed`, and a part of the doubt; NULL: no doubt. */
 struct row {
     const char *typed, *value, *doubt;
 };
@@ -21,8 +21,8 @@ static void assert_reads(unsigned how, const struct row *row)
 {
     char *text = mem_strdup(row->typed);
     struct buf doubt = BUF_INIT;
-    const char *value = typed_read(text, how, &doubt);
-    assert_null(typed_check(row->typed, how));
+    const char *value = typed_extract_value(text, how, &doubt);
+    assert_null(typed_check_lookalikes(row->typed, how));
     bool as_expected = row->doubt ? strstr(buf_str(&doubt), row->doubt) != NULL : doubt.size == 0;
 
     if (strcmp(value, row->value) != 0 || !as_expected) {
@@ -103,16 +103,16 @@ static void lookalikes_in_place_of_syntax_are_refused(void **state)
     (void)state;
     for (unsigned how = TYPED_WORD; how <= TYPED_TEXT; how++) {
         for (size_t i = 0; i < sizeof refused / sizeof refused[0]; i++) {
-            assert_non_null(strstr(typed_check(refused[i][0], how), refused[i][1]));
+            assert_non_null(strstr(typed_check_lookalikes(refused[i][0], how), refused[i][1]));
         }
         for (size_t i = 0; i < sizeof data / sizeof data[0]; i++) {
-            assert_null(typed_check(data[i], how));
+            assert_null(typed_check_lookalikes(data[i], how));
         }
     }
-    assert_non_null(typed_check("500" NBSP "ms", TYPED_WORD));
-    assert_null(typed_check("web" NBSP "1", TEXT));
-    assert_non_null(typed_check("pw=" CURLY("x # y"), TEXT));
-    assert_non_null(typed_check("web #" NBSP "main", TEXT));
+    assert_non_null(typed_check_lookalikes("500" NBSP "ms", TYPED_WORD));
+    assert_null(typed_check_lookalikes("web" NBSP "1", TEXT));
+    assert_non_null(typed_check_lookalikes("pw=" CURLY("x # y"), TEXT));
+    assert_non_null(typed_check_lookalikes("web #" NBSP "main", TEXT));
 }
 
 /* In a text, "#1" may be part of the value. In a number it cannot. */
@@ -175,7 +175,7 @@ static void released_values(void **state)
     for (size_t i = 0; i < sizeof released / sizeof released[0]; i++) {
         const struct released *r = &released[i];
         char *text = mem_strdup(r->typed);
-        assert_string_equal(typed_read(text, TEXT, NULL), r->now ? r->now : r->then);
+        assert_string_equal(typed_extract_value(text, TEXT, NULL), r->now ? r->now : r->then);
         mem_free(text);
     }
 }
@@ -213,13 +213,13 @@ static void assert_reads_back(const char *value, const char *written)
 {
     struct buf out = BUF_INIT;
 
-    typed_write(value, &out);
+    typed_put_quoted_if_needed(value, &out);
     if (written) {
         assert_string_equal(buf_str(&out), written);
     }
     char *text = mem_strdup(buf_str(&out));
-    assert_null(typed_check(text, TEXT));
-    assert_string_equal(typed_read(text, TEXT, NULL), value);
+    assert_null(typed_check_lookalikes(text, TEXT));
+    assert_string_equal(typed_extract_value(text, TEXT, NULL), value);
     mem_free(text);
     buf_done(&out);
 }
@@ -268,8 +268,8 @@ static void every_value_can_be_written(void **state)
             buf_put_str(&text,
                         characters[prng_range(&random, 0, sizeof characters / sizeof *characters)]);
         }
-        if (!typed_check(buf_str(&text), TEXT)) {
-            assert_reads_back(typed_read((char *)text.data, TEXT, NULL), NULL);
+        if (!typed_check_lookalikes(buf_str(&text), TEXT)) {
+            assert_reads_back(typed_extract_value((char *)text.data, TEXT, NULL), NULL);
         }
         buf_done(&text);
     }
@@ -293,12 +293,12 @@ static void the_same_value(void **state)
 
     (void)state;
     for (size_t i = 0; i < sizeof same / sizeof same[0]; i++) {
-        assert_true(typed_same(same[i][0], same[i][1]));
-        assert_true(typed_same(same[i][1], same[i][0]));
+        assert_true(typed_values_equal(same[i][0], same[i][1]));
+        assert_true(typed_values_equal(same[i][1], same[i][0]));
     }
     for (size_t i = 0; i < sizeof other / sizeof other[0]; i++) {
-        assert_false(typed_same(other[i][0], other[i][1]));
-        assert_false(typed_same(other[i][1], other[i][0]));
+        assert_false(typed_values_equal(other[i][0], other[i][1]));
+        assert_false(typed_values_equal(other[i][1], other[i][0]));
     }
 }
 

@@ -111,7 +111,7 @@ static void no_permission(void **state)
     }
     assert_int_equal(code, -RD_EPERMISSION);
     assert_null(c);
-    assert_int_equal(err_exit_ctl(code), 8);
+    assert_int_equal(err_raftctl_exit_status(code), 8);
     assert_non_null(strstr(e.message, "no permission to connect to "));
 }
 

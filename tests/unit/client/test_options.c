@@ -48,7 +48,7 @@ static void once_has_weeks_and_its_own_help(void **state)
     (void)state;
     good("once job --every 1w true");
     assert_int_equal(inv.number[OPT_EVERY], 7 * 86400000);
-    help_command(inv.command, &help);
+    help_put_for_command(inv.command, &help);
     assert_null(strstr(buf_str(&help), "--address"));
     assert_null(strstr(buf_str(&help), "try once"));
     buf_done(&help);
@@ -83,24 +83,24 @@ static void takes_global_options_on_both_sides(void **state)
     good("-s /a --json --timeout 2s get k");
     assert_string_equal(inv.command->name, "get");
     assert_string_equal(inv.text[OPT_SOCKET], "/a");
-    assert_true(inv.set[OPT_JSON]);
+    assert_true(inv.given[OPT_JSON]);
     assert_int_equal(inv.number[OPT_TIMEOUT], 2000);
     good("get --socket=/b k --json -q --timeout=300ms");
     assert_string_equal(inv.text[OPT_SOCKET], "/b");
     assert_string_equal(inv.args[0], "k");
-    assert_true(inv.set[OPT_QUIET]);
+    assert_true(inv.given[OPT_QUIET]);
     good("get -s/c -q k");
     assert_string_equal(inv.text[OPT_SOCKET], "/c");
     good("-qs /d status");
     assert_string_equal(inv.text[OPT_SOCKET], "/d");
-    assert_true(inv.set[OPT_QUIET]);
+    assert_true(inv.given[OPT_QUIET]);
 }
 
 static void takes_a_commands_own_options(void **state)
 {
     (void)state;
     good("put k v --if-revision 0 --fence 7");
-    assert_true(inv.set[OPT_IF_REVISION]);
+    assert_true(inv.given[OPT_IF_REVISION]);
     assert_int_equal(inv.number[OPT_IF_REVISION], 0);
     assert_int_equal(inv.number[OPT_FENCE], 7);
     good("put k v --if-revision=18446744073709551615");
@@ -112,20 +112,20 @@ static void takes_a_commands_own_options(void **state)
     good("bench --clients 64 --size 4K --duration 2s --op get --connections 4 --keep");
     assert_int_equal(inv.number[OPT_SIZE], 4096);
     assert_int_equal(inv.number[OPT_OP], 1);
-    assert_true(inv.set[OPT_KEEP]);
+    assert_true(inv.given[OPT_KEEP]);
 }
 
 static void takes_the_options_of_changes(void **state)
 {
     (void)state;
     good("add-server 4 n4:7400 --learner --no-wait");
-    assert_true(inv.set[OPT_LEARNER]);
-    assert_true(inv.set[OPT_NO_WAIT]);
+    assert_true(inv.given[OPT_LEARNER]);
+    assert_true(inv.given[OPT_NO_WAIT]);
     good("add-server --no-wait 4 n4:7400");
     assert_string_equal(inv.args[1], "n4:7400");
-    assert_false(inv.set[OPT_LEARNER]);
+    assert_false(inv.given[OPT_LEARNER]);
     good("promote 4 --force");
-    assert_true(inv.set[OPT_FORCE]);
+    assert_true(inv.given[OPT_FORCE]);
     good("demote --force 4");
     good("remove-server 4 --force");
     good("replace-server 3 5 n5:7400");
@@ -144,9 +144,9 @@ static void takes_the_options_of_offline_commands(void **state)
     assert_string_equal(inv.text[OPT_ADDRESS], "n7:7400");
     good("recover --members 1,3 --data-dir d");
     assert_string_equal(inv.text[OPT_MEMBERS], "1,3");
-    assert_false(inv.set[OPT_FORCE]);
+    assert_false(inv.given[OPT_FORCE]);
     good("reset --force --data-dir d");
-    assert_true(inv.set[OPT_FORCE]);
+    assert_true(inv.given[OPT_FORCE]);
 }
 
 /* By the reader of raftd.conf. */
@@ -157,10 +157,10 @@ static void reads_values_as_people_write_them(void **state)
     assert_int_equal(inv.number[OPT_TIMEOUT], 500);
     good("--timeout='\"1m30s\"' --json=yes -s '\"/a b\"' status");
     assert_int_equal(inv.number[OPT_TIMEOUT], 90000);
-    assert_true(inv.set[OPT_JSON]);
+    assert_true(inv.given[OPT_JSON]);
     assert_string_equal(inv.text[OPT_SOCKET], "/a b");
     good("--json=off bench --size 1KiB --op GET --clients ' 4 # few'");
-    assert_false(inv.set[OPT_JSON]);
+    assert_false(inv.given[OPT_JSON]);
     assert_int_equal(inv.number[OPT_SIZE], 1024);
     assert_int_equal(inv.number[OPT_OP], 1);
     assert_int_equal(inv.number[OPT_CLIENTS], 4);
@@ -197,7 +197,7 @@ static void released_options(void **state)
     for (size_t i = 0; i < sizeof released / sizeof released[0]; i++) {
         const struct released *r = &released[i];
         good(r->line);
-        assert_true(inv.set[r->option]);
+        assert_true(inv.given[r->option]);
         assert_int_equal(inv.number[r->option], r->number);
         if (r->text) {
             assert_string_equal(inv.text[r->option], r->text);
@@ -264,7 +264,7 @@ static void leaves_arguments_alone(void **state)
         assert_memory_equal(values[i], before, sizeof before);
     }
     good("exec -- sh -c 'echo \"a\" # b'");
-    assert_string_equal(inv.rest[2], "echo \"a\" # b");
+    assert_string_equal(inv.program_argv[2], "echo \"a\" # b");
 }
 
 static void dashes(void **state)
@@ -279,7 +279,7 @@ static void dashes(void **state)
     good("put -- -k --json");
     assert_string_equal(inv.args[0], "-k");
     assert_string_equal(inv.args[1], "--json");
-    assert_false(inv.set[OPT_JSON]);
+    assert_false(inv.given[OPT_JSON]);
     good("put k ''");
     assert_string_equal(inv.args[1], "");
 }
@@ -291,19 +291,19 @@ static void takes_a_command_line(void **state)
     good("exec --grace 1s --wait-timeout=5s --json -- sh -c 'exit 3' -- --json");
     assert_int_equal(inv.number[OPT_GRACE], 1000);
     assert_int_equal(inv.number[OPT_WAIT_TIMEOUT], 5000);
-    assert_true(inv.set[OPT_JSON]);
+    assert_true(inv.given[OPT_JSON]);
     assert_int_equal(inv.args_count, 1);
-    assert_string_equal(inv.rest[0], "sh");
-    assert_string_equal(inv.rest[1], "-c");
-    assert_string_equal(inv.rest[2], "exit 3");
-    assert_string_equal(inv.rest[3], "--");
-    assert_string_equal(inv.rest[4], "--json");
+    assert_string_equal(inv.program_argv[0], "sh");
+    assert_string_equal(inv.program_argv[1], "-c");
+    assert_string_equal(inv.program_argv[2], "exit 3");
+    assert_string_equal(inv.program_argv[3], "--");
+    assert_string_equal(inv.program_argv[4], "--json");
     good("exec ls -l --json");
-    assert_string_equal(inv.rest[0], "ls");
-    assert_string_equal(inv.rest[1], "-l");
-    assert_false(inv.set[OPT_JSON]);
+    assert_string_equal(inv.program_argv[0], "ls");
+    assert_string_equal(inv.program_argv[1], "-l");
+    assert_false(inv.given[OPT_JSON]);
     good("exec -- -q");
-    assert_string_equal(inv.rest[0], "-q");
+    assert_string_equal(inv.program_argv[0], "-q");
     assert_int_equal(parse("exec"), -RD_EUSAGE);
     assert_string_equal(error.message, "an argument is missing: -- CMD...");
     assert_int_equal(parse("exec --"), -RD_EUSAGE);
@@ -468,7 +468,7 @@ static void only_likely_commands_are_proposed(void **state)
 
     (void)state;
     for (size_t i = 0; i < sizeof words_typed / sizeof words_typed[0]; i++) {
-        const char *near = command_nearest(command_table, words_typed[i], NULL);
+        const char *near = command_suggest_similar(command_table, words_typed[i], NULL);
         if (near && strcmp(near, unlike[i]) == 0) {
             fail_msg("'%s' for '%s'", near, words_typed[i]);
         }
@@ -480,9 +480,9 @@ static void the_first_mistake_is_reported_and_json_still_counts(void **state)
     (void)state;
     assert_int_equal(parse("put k --fence x --limit 3 --json"), -RD_EUSAGE);
     assert_non_null(strstr(error.message, "'x' is not a number"));
-    assert_true(inv.set[OPT_JSON]);
+    assert_true(inv.given[OPT_JSON]);
     assert_int_equal(parse("nothing --json"), -RD_EUSAGE);
-    assert_true(inv.set[OPT_JSON]);
+    assert_true(inv.given[OPT_JSON]);
 }
 
 /* Usage that is shown with the message is not that of a later word, as in `member list`. */
@@ -492,7 +492,7 @@ static void words_after_an_unknown_command_are_ignored(void **state)
     assert_int_equal(parse("member list"), -RD_EUSAGE);
     assert_null(inv.command);
     assert_int_equal(parse("--frobnicate exec -- true"), -RD_EUSAGE);
-    assert_int_equal(error.status, 125);
+    assert_int_equal(error.exit_status, 125);
 }
 
 static void messages_are_safe_to_print(void **state)
@@ -514,19 +514,21 @@ static void the_table_is_complete(void **state)
         assert_non_null(c->help);
         assert_non_null(c->details);
         assert_non_null(strstr(c->examples, c->name));
-        assert_non_null(memchr(c->args, 0, sizeof c->args));
-        assert_true(command_args(c).max <= INVOCATION_ARGS_MAX);
-        assert_int_equal(c->required[sizeof c->required / sizeof *c->required - 1], OPT_END);
-        assert_true((c->run != NULL) != (c->render != NULL));
+        assert_non_null(memchr(c->args_usage, 0, sizeof c->args_usage));
+        assert_true(command_arg_limits(c).max <= INVOCATION_ARGS_MAX);
+        assert_int_equal(
+            c->required_options[sizeof c->required_options / sizeof *c->required_options - 1],
+            OPT_END);
+        assert_true((c->run != NULL) != (c->render_answer != NULL));
         assert_true(strlen(c->name) < sizeof((struct admin_request *)0)->command);
-        assert_false(c->no_batch && c->run);
-        assert_false(c->progress && (c->run || !c->advice_if_unanswered));
-        help_command(c, &help);
+        assert_false(c->is_barred_from_batch && c->run);
+        assert_false(c->reports_progress && (c->run || !c->advice_if_unanswered));
+        help_put_for_command(c, &help);
         assert_non_null(strstr(buf_str(&help), c->name));
         for (const enum option_id *o = c->options; *o != OPT_END; o++) {
             assert_non_null(strstr(buf_str(&help), ctl_options[*o].name));
         }
-        for (const struct help_term *t = c->terms; t && t->word; t++) {
+        for (const struct help_term *t = c->help_terms; t && t->word; t++) {
             char row[32];
             (void)snprintf(row, sizeof row, "\n  %s  ", t->word);
             assert_non_null(strstr(buf_str(&help), row));
@@ -536,7 +538,7 @@ static void the_table_is_complete(void **state)
     for (uint32_t i = 0; i < OPT_COUNT; i++) {
         assert_non_null(ctl_options[i].name);
         assert_non_null(ctl_options[i].help);
-        assert_true((ctl_options[i].kind == OPTION_FLAG) == (ctl_options[i].value == NULL));
+        assert_true((ctl_options[i].kind == OPTION_FLAG) == (ctl_options[i].placeholder == NULL));
     }
 }
 
@@ -545,7 +547,7 @@ static void help_names_every_command_and_fits_the_screen(void **state)
     struct buf help = BUF_INIT;
 
     (void)state;
-    help_all(command_table, &help);
+    help_put_general(command_table, &help);
     const char *text = buf_str(&help);
     assert_memory_equal(text, "Examples:\n", 10);
     const char *members = strstr(text, "\n\nMembers and the leader:\n  status ");
@@ -574,10 +576,10 @@ static void takes_a_name_before_a_command_line(void **state)
     good("lock --ttl 5s m --value ' a # b' --wait-timeout 0 -- ls --json");
     assert_string_equal(inv.args[0], "m");
     assert_string_equal(inv.text[OPT_VALUE], " a # b");
-    assert_true(inv.set[OPT_WAIT_TIMEOUT] && !inv.set[OPT_JSON]);
-    assert_string_equal(inv.rest[0], "ls");
+    assert_true(inv.given[OPT_WAIT_TIMEOUT] && !inv.given[OPT_JSON]);
+    assert_string_equal(inv.program_argv[0], "ls");
     good("lock m --value= ls -l");
-    assert_string_equal(inv.rest[1], "-l");
+    assert_string_equal(inv.program_argv[1], "-l");
     good("del k --lock 'a # b' --fence 3");
     assert_string_equal(inv.text[OPT_LOCK], "a # b");
 }

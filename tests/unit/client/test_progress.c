@@ -14,7 +14,7 @@ static struct buf out;
 static void begin(enum progress_style style, uint64_t now)
 {
     progress_begin(&progress, style, now);
-    assert_true(progress_due(&progress) == UINT64_MAX);
+    assert_true(progress_next_tick_at(&progress) == UINT64_MAX);
 }
 
 static void take(uint64_t now, const char *json)
@@ -90,7 +90,7 @@ static void a_quick_change_is_not_shown(void **state)
         begin(styles[i], 1000);
         take(1000, STEP("dialling"));
         take(1000 + PROGRESS_DELAY_MS - 1, STEP("committing"));
-        assert_int_equal(progress_due(&progress), 1000 + PROGRESS_DELAY_MS);
+        assert_int_equal(progress_next_tick_at(&progress), 1000 + PROGRESS_DELAY_MS);
         progress_tick(&progress, 1000 + PROGRESS_DELAY_MS - 1, &out);
         progress_end(&progress, &out);
         expect("");
@@ -102,12 +102,12 @@ static void while_raftd_reports_nothing(void **state)
     (void)state;
     progress_begin(&progress, PROGRESS_TERMINAL, 1000);
     progress_set_waiting_text(&progress, "waiting ...");
-    assert_int_equal(progress_due(&progress), 1000 + PROGRESS_NO_REPORT_MS);
+    assert_int_equal(progress_next_tick_at(&progress), 1000 + PROGRESS_NO_REPORT_MS);
     progress_tick(&progress, 1000 + PROGRESS_NO_REPORT_MS - 1, &out);
     expect("");
     progress_tick(&progress, 1000 + PROGRESS_NO_REPORT_MS, &out);
     expect("\rwaiting ...");
-    assert_true(progress_due(&progress) == UINT64_MAX);
+    assert_true(progress_next_tick_at(&progress) == UINT64_MAX);
     take(5000, PERCENT(7));
     expect("\rcatching up 7% ...");
     progress_end(&progress, &out);
@@ -121,7 +121,7 @@ static void reports_replace_the_waiting_text(void **state)
     progress_begin(&progress, PROGRESS_TERMINAL, 1000);
     progress_set_waiting_text(&progress, "waiting ...");
     take(1010, STEP("dialling"));
-    assert_int_equal(progress_due(&progress), 1000 + PROGRESS_DELAY_MS);
+    assert_int_equal(progress_next_tick_at(&progress), 1000 + PROGRESS_DELAY_MS);
     progress_tick(&progress, 1000 + PROGRESS_DELAY_MS, &out);
     expect("\rdialling ...");
 }
@@ -134,7 +134,7 @@ static void lines_do_not_show_the_waiting_text(void **state)
     for (size_t i = 0; i < 2; i++) {
         begin(styles[i], 1000);
         progress_set_waiting_text(&progress, "waiting ...");
-        assert_true(progress_due(&progress) == UINT64_MAX);
+        assert_true(progress_next_tick_at(&progress) == UINT64_MAX);
         progress_tick(&progress, 9000, &out);
         progress_end(&progress, &out);
         expect("");
@@ -147,10 +147,10 @@ static void a_slow_change_is_shown_after_the_calm(void **state)
     begin(PROGRESS_LINES, 1000);
     take(1001, STEP("dialling"));
     take(1002, STEP("committing"));
-    assert_int_equal(progress_due(&progress), 1000 + PROGRESS_DELAY_MS);
+    assert_int_equal(progress_next_tick_at(&progress), 1000 + PROGRESS_DELAY_MS);
     progress_tick(&progress, 1000 + PROGRESS_DELAY_MS, &out);
     expect("waiting for a majority to store the change ...\n"); /* the newest alone */
-    assert_true(progress_due(&progress) == UINT64_MAX);
+    assert_true(progress_next_tick_at(&progress) == UINT64_MAX);
     progress_tick(&progress, 9000, &out);
     take(9001, STEP("committing"));
     expect(""); /* and only once */
@@ -177,15 +177,15 @@ static void few_lines_within_a_step(void **state)
     take(2500, PERCENT(2));
     take(2600, PERCENT(3));
     expect("catching up 1% ...\n");
-    assert_int_equal(progress_due(&progress), 2000 + PROGRESS_EVERY_MS);
+    assert_int_equal(progress_next_tick_at(&progress), 2000 + PROGRESS_EVERY_MS);
     progress_tick(&progress, 3999, &out);
     expect("");
     progress_tick(&progress, 4000, &out);
     expect("catching up 3% ...\n");
-    assert_true(progress_due(&progress) == UINT64_MAX);
+    assert_true(progress_next_tick_at(&progress) == UINT64_MAX);
     take(5000, PERCENT(4));
     take(5001, PERCENT(3)); /* back to what was told */
-    assert_true(progress_due(&progress) == UINT64_MAX);
+    assert_true(progress_next_tick_at(&progress) == UINT64_MAX);
     take(9000, PERCENT(9));
     expect("catching up 9% ...\n");
     take(9001, STEP("committing")); /* another step does not wait */
@@ -216,7 +216,7 @@ static void silence(void **state)
     (void)state;
     begin(PROGRESS_SILENT, 1000);
     take(2000, STEP("dialling"));
-    assert_true(progress_due(&progress) == UINT64_MAX);
+    assert_true(progress_next_tick_at(&progress) == UINT64_MAX);
     progress_tick(&progress, 5000, &out);
     progress_end(&progress, &out);
     expect("");

@@ -26,13 +26,16 @@ static void the_status_has_the_voters_and_the_dead_one(void **state)
     struct cluster_view v = {0};
 
     (void)state;
-    cluster_view_set(&v, answer_of("status"));
-    const struct member_view *alive = cluster_view_find(&v, 2), *dead = cluster_view_find(&v, 3);
+    cluster_view_set_status(&v, answer_of("status"));
+    const struct member_view *alive = cluster_view_find_member(&v, 2),
+                             *dead = cluster_view_find_member(&v, 3);
 
-    assert_true(v.self == 1 && v.leader == 1 && v.is_voter && v.voters == 3 && v.is_settled);
-    assert_true(alive->answers && alive->can_write && !alive->cannot_reach && alive->added_at > 0);
+    assert_true(v.self_id == 1 && v.leader == 1 && v.is_voter && v.voter_count == 3 &&
+                v.is_health_settled);
+    assert_true(alive->is_answering && alive->can_write && !alive->unreachable_members &&
+                alive->added_index > 0);
     assert_true(dead->is_silent && !dead->can_write && dead->match_index < alive->match_index);
-    cluster_view_set(&v, NULL);
+    cluster_view_set_status(&v, NULL);
 }
 
 static void the_locks_have_a_holder_and_its_standby(void **state)
@@ -40,14 +43,14 @@ static void the_locks_have_a_holder_and_its_standby(void **state)
     struct locks_view v = {0};
 
     (void)state;
-    locks_view_set(&v, answer_of("locks"));
+    locks_view_set_answer(&v, answer_of("locks"));
     const struct listed_lock *m = locks_view_find(&v, "m");
 
-    assert_true(m->fence && m->holder == 1 && m->standbys == 1 && !m->is_stopping);
-    assert_int_equal(listed_standbys_on(m, 2), 1);
-    assert_in_range(m->age_ms, 5000, 60000);
+    assert_true(m->fence && m->holder_member == 1 && m->standby_count == 1 && !m->is_stopping);
+    assert_int_equal(listed_count_standbys_on(m, 2), 1);
+    assert_in_range(m->held_for_ms, 5000, 60000);
     assert_int_equal(locks_view_find(&v, "other")->fence, 0);
-    locks_view_set(&v, NULL);
+    locks_view_set_answer(&v, NULL);
 }
 
 static void the_age_of_a_holder_counts_on_one_clock(void **state)
@@ -55,10 +58,11 @@ static void the_age_of_a_holder_counts_on_one_clock(void **state)
     struct locks_view v = {0};
 
     (void)state;
-    locks_view_set(&v, json_pack("{s:i,s:[{s:s,s:i,s:i,s:i}]}", "now_ms", 90000, "locks", "name",
-                                 "m", "fence", 2, "since_ms", 1000, "seen_ms", 89000));
-    assert_int_equal(locks_view_find(&v, "m")->age_ms, 1000);
-    locks_view_set(&v, NULL);
+    locks_view_set_answer(&v,
+                          json_pack("{s:i,s:[{s:s,s:i,s:i,s:i}]}", "now_ms", 90000, "locks", "name",
+                                    "m", "fence", 2, "since_ms", 1000, "seen_ms", 89000));
+    assert_int_equal(locks_view_find(&v, "m")->held_for_ms, 1000);
+    locks_view_set_answer(&v, NULL);
 }
 
 static void a_failed_standby_of_the_record_counts_without_a_loss(void **state)
@@ -70,12 +74,12 @@ static void a_failed_standby_of_the_record_counts_without_a_loss(void **state)
     json_object_set_new(status, "applications",
                         json_pack("[{s:s,s:s,s:{s:[i]}}]", "name", "billing", "label", "billing",
                                   "record", "failed_standbys", 2));
-    cluster_view_set(&v, status);
-    const struct applications_view view = applications_view_of(&v);
+    cluster_view_set_status(&v, status);
+    const struct applications_view view = applications_view_decode(&v);
 
-    assert_int_equal(view.all[0].failed, cluster_view_bit(&v, 2));
-    assert_int_equal(view.all[0].failed_ms[1], UINT64_MAX);
-    cluster_view_set(&v, NULL);
+    assert_int_equal(view.all[0].failed_members, cluster_view_member_bit(&v, 2));
+    assert_int_equal(view.all[0].failure_age_ms[1], UINT64_MAX);
+    cluster_view_set_status(&v, NULL);
 }
 
 int main(void)

@@ -14,7 +14,7 @@ static void defaults(void **state)
     assert_string_equal(c.listen.host, "0.0.0.0");
     assert_int_equal(c.listen.port, 7400);
     assert_string_equal(c.advertise, "");
-    assert_string_equal(c.uri, "");
+    assert_string_equal(c.leader_uri, "");
     assert_string_equal(c.cluster_name, "");
     assert_int_equal(c.members_count, 0);
     assert_int_equal(c.heartbeat_ms, 100);
@@ -26,7 +26,7 @@ static void defaults(void **state)
     assert_int_equal(c.stall_timeout_ms, 2000);
     assert_int_equal(c.state_max_bytes, 256 << 20);
     assert_string_equal(c.admin_socket, "/run/raftd/raftd.sock");
-    assert_int_equal(c.admin_mode, 0666);
+    assert_int_equal(c.admin_socket_mode, 0666);
     assert_string_equal(c.admin_group, "raftd");
     assert_int_equal(c.http_listen.count, 1);
     assert_string_equal(c.http_listen.items[0], "127.0.0.1:7480");
@@ -64,7 +64,7 @@ static void every_key(void **state)
     assert_string_equal(c.listen.host, "::");
     assert_int_equal(c.listen.port, 1);
     assert_string_equal(c.advertise, "a:1");
-    assert_string_equal(c.uri, "u://x;y");
+    assert_string_equal(c.leader_uri, "u://x;y");
     assert_string_equal(c.cluster_name, "c");
     assert_int_equal(c.members_count, 2);
     assert_string_equal(c.members[1].address, "[::2]:2");
@@ -77,7 +77,7 @@ static void every_key(void **state)
     assert_int_equal(c.stall_timeout_ms, 2500);
     assert_int_equal(c.state_max_bytes, 1 << 20);
     assert_string_equal(c.admin_socket, "/s");
-    assert_int_equal(c.admin_mode, 0600);
+    assert_int_equal(c.admin_socket_mode, 0600);
     assert_string_equal(c.admin_group, "");
     assert_int_equal(c.http_listen.count, 2);
     assert_string_equal(c.http_listen.items[0], "127.0.0.1:1");
@@ -114,19 +114,19 @@ static void changes_are_reported_and_applied(void **state)
     char keys[2048] = "";
 
     (void)state;
-    config_each_change(&old, &old, note_key, keys);
+    config_each_changed_option(&old, &old, note_key, keys);
     assert_string_equal(keys, "");
-    config_each_change(&old, &fresh, note_key, keys);
+    config_each_changed_option(&old, &fresh, note_key, keys);
     assert_string_equal(keys, "node.uri* cluster.member raft.election_timeout "
                               "raft.shutdown_transfer_timeout* storage.stall_timeout* http.listen "
                               "log.level* ");
-    config_take_reloadable(&fresh, &old);
-    assert_string_equal(old.uri, "u");
+    config_copy_reloadable(&fresh, &old);
+    assert_string_equal(old.leader_uri, "u");
     assert_int_equal(old.shutdown_transfer_timeout_ms, 7000);
     assert_int_equal(old.stall_timeout_ms, 3000);
     assert_int_equal(old.log_level, LOG_DEBUG);
     keys[0] = 0;
-    config_each_change(&old, &fresh, note_key, keys);
+    config_each_changed_option(&old, &fresh, note_key, keys);
     assert_string_equal(keys, "cluster.member raft.election_timeout http.listen ");
 }
 
@@ -137,7 +137,7 @@ static void assert_round_trip(const struct config *c)
     char *first = dump_text(c);
     struct config again = load_good(first, NULL);
 
-    memcpy(again.origins, c->origins, sizeof again.origins);
+    memcpy(again.option_origins, c->option_origins, sizeof again.option_origins);
     char *second = dump_text(&again);
 
     assert_string_equal(first, second);
@@ -145,7 +145,7 @@ static void assert_round_trip(const struct config *c)
     assert_int_equal(again.http_listen.count, c->http_listen.count);
     assert_string_equal(again.node_name, c->node_name);
     assert_string_equal(again.advertise, c->advertise);
-    assert_string_equal(again.uri, c->uri);
+    assert_string_equal(again.leader_uri, c->leader_uri);
     free(first);
     free(second);
 }
@@ -237,7 +237,7 @@ static void overrides_replace_values(void **state)
     (void)state;
     assert_int_equal(c.node_id, 3);
     assert_int_equal(c.log_level, LOG_DEBUG);
-    assert_string_equal(c.uri, "a=b.c");
+    assert_string_equal(c.leader_uri, "a=b.c");
 }
 
 /* Overrides use the same reader as the file. */
@@ -249,7 +249,7 @@ static void overrides_are_read_like_the_file(void **state)
 
     (void)state;
     assert_int_equal(c.node_id, 2);
-    assert_string_equal(c.uri, "a ;b");
+    assert_string_equal(c.leader_uri, "a ;b");
     assert_string_equal(c.data_dir, "/d");
     assert_int_equal(c.election_timeout_ms, 500);
 }
@@ -369,7 +369,7 @@ static void the_installed_file_is_all_defaults(void **state)
     struct config c = load_good(sample, NULL);
     struct config plain = load_good("[node]\nid = 1\n", NULL);
 
-    plain.origins[0] = config_origin(&c, "node", "id"); /* on another line */
+    plain.option_origins[0] = config_origin(&c, "node", "id"); /* on another line */
     char *dump = dump_text(&c);
     char *plain_dump = dump_text(&plain);
 

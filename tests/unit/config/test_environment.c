@@ -28,7 +28,7 @@ static void values_are_literal(void **state)
               "RAFTD_NODE_NAME", "'n'");
     struct config c = load_good("", NULL);
     assert_int_equal(c.node_id, 7);
-    assert_string_equal(c.uri, " a, b ; c # d");
+    assert_string_equal(c.leader_uri, " a, b ; c # d");
     assert_string_equal(c.cluster_name, "x ;y");
     assert_string_equal(c.node_name, "'n'");
     assert_warns("",
@@ -38,7 +38,7 @@ static void values_are_literal(void **state)
     char *dump = dump_text(&c);
     VARIABLES("HOME", "/");
     struct config again = load_good(dump, NULL);
-    assert_string_equal(again.uri, c.uri);
+    assert_string_equal(again.leader_uri, c.leader_uri);
     assert_string_equal(again.cluster_name, c.cluster_name);
     assert_string_equal(again.node_name, c.node_name);
     free(dump);
@@ -83,7 +83,7 @@ static void the_file_and_overrides_win(void **state)
     struct config c = load_good("[node]\nid=1\nuri=\n[http]\nlisten=a:1\n[api]\nlisten=\n", args);
     assert_int_equal(c.node_id, 1);
     assert_int_equal(c.log_level, LOG_ERROR);
-    assert_string_equal(c.uri, "");
+    assert_string_equal(c.leader_uri, "");
     assert_int_equal(c.http_listen.count, 1);
     assert_string_equal(c.http_listen.items[0], "a:1");
     assert_int_equal(c.dns_listen.count, 1);
@@ -152,9 +152,9 @@ static void later_errors_have_the_same_places(void **state)
     (void)state;
     VARIABLES("RAFTD_TLS_KEY", "/k");
     struct config c = load_good("[node]\nid=1\n[cluster]\nname=x\n[tls]\ncert=/c\n", args);
-    config_put_place(&c, "F", "tls", "cert", &said);
-    config_put_place(&c, "F", "tls", "key", &said);
-    config_put_place(&c, "F", "tls", "ca", &said);
+    config_put_error_prefix(&c, "F", "tls", "cert", &said);
+    config_put_error_prefix(&c, "F", "tls", "key", &said);
+    config_put_error_prefix(&c, "F", "tls", "ca", &said);
     assert_string_equal(buf_str(&said),
                         "F:6: tls.cert: RAFTD_TLS_KEY: tls.key: -o tls.ca=/a: tls.ca: ");
     buf_done(&said);
@@ -251,7 +251,8 @@ static void a_dump_has_the_source_of_each_value(void **state)
 /* The default file was missing at the start. A file that existed then has to stay. */
 static void only_a_missing_default_file_is_no_error(void **state)
 {
-    struct config_source source = {.path = "/nonexistent/raftd.conf", .is_missing = true};
+    struct config_source source = {.path = "/nonexistent/raftd.conf",
+                                   .is_default_file_missing = true};
     struct buf errors = BUF_INIT;
     struct config c;
 

@@ -19,7 +19,7 @@ static void comments_and_blanks(void **state)
     (void)state;
     assert_int_equal(c.node_id, 7);
     assert_string_equal(c.node_name, "n1");
-    assert_string_equal(c.uri, "amqp://h;x=1#y");
+    assert_string_equal(c.leader_uri, "amqp://h;x=1#y");
     assert_string_equal(c.cluster_name, "");
     assert_int_equal(c.log_level, LOG_DEBUG);
 }
@@ -52,7 +52,7 @@ static void lookalikes_are_data_but_not_syntax(void **state)
 
     (void)state;
     assert_string_equal(c.node_name, "a" NBSP CURLY("b"));
-    assert_string_equal(c.uri, CURLY("u") NBSP);
+    assert_string_equal(c.leader_uri, CURLY("u") NBSP);
     assert_refused("[node]" NBSP "\nid = 1\n", "F:1: " FOUND_NBSP);
     assert_refused("[node]\nid" NBSP "= 1\n", "F:2: " FOUND_NBSP);
     assert_refused("[node]\nid = 1\n" NBSP "# c\n", "F:3: " FOUND_NBSP);
@@ -203,7 +203,7 @@ static void values_keep_their_meaning(void **state)
         char text[100];
         (void)snprintf(text, sizeof text, "[node]\nid = 1\nuri = %s ; c\n", values[i]);
         struct config c = load_good(text, NULL);
-        assert_string_equal(c.uri, values[i]);
+        assert_string_equal(c.leader_uri, values[i]);
     }
 }
 
@@ -226,7 +226,7 @@ static void ambiguous_values_are_kept_with_a_warning(void **state)
         "F:6: warning: http.listen: is read as \"unix:/h #1\"; put these quotes around it, or a "
         "blank after the # if it begins a comment\n");
     assert_string_equal(l.config.node_name, "node #1");
-    assert_string_equal(l.config.uri, "\"u\" v");
+    assert_string_equal(l.config.leader_uri, "\"u\" v");
     assert_string_equal(l.config.http_listen.items[0], "unix:/h #1");
     loaded_done(&l);
 }
@@ -338,7 +338,7 @@ static void no_limit_of_inih_applies(void **state)
                "", "");
     struct config c = load_good(buf_str(&text), NULL);
     assert_int_equal(c.node_id, 7);
-    assert_string_equal(c.uri, "a ; b=c");
+    assert_string_equal(c.leader_uri, "a ; b=c");
     assert_string_equal(c.node_name, "x");
 
     text.size = 0;

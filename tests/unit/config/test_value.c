@@ -121,7 +121,7 @@ static void modes(void **state)
 {
     (void)state;
     assert_takes("admin", "mode", "0660", "0660");
-    assert_int_equal(config.admin_mode, 0660);
+    assert_int_equal(config.admin_socket_mode, 0660);
     assert_takes("admin", "mode", "600", "0600");
     assert_takes("admin", "mode", "0200", "0200");
     assert_takes("admin", "mode", "0777", "0777");
@@ -180,7 +180,7 @@ static void texts_are_replaced_completely(void **state)
     (void)state;
     assert_takes("node", "uri", "longer", "longer");
     assert_takes("node", "uri", "abc", "abc");
-    assert_memory_equal(config.uri, "abc\0\0\0\0", 7);
+    assert_memory_equal(config.leader_uri, "abc\0\0\0\0", 7);
 }
 
 static void unwritable_texts(void **state)

@@ -43,7 +43,7 @@ static int choose_any(SSL *ssl, const unsigned char **out, unsigned char *out_si
     return SSL_TLSEXT_ERR_OK;
 }
 
-void far_start(struct far *f, enum tls_end end)
+void far_start(struct far *f, enum tls_role end)
 {
     SSL_CTX_set_alpn_select_cb(f->ctx, choose_any, NULL);
     SSL_CTX_set_verify(f->ctx, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
@@ -185,7 +185,7 @@ struct peer_msg far_read_msg(struct far *f)
         assert_true(mono_now_ms() < deadline);
     }
     bool is_whole = far_decode(f, &frame, &msg);
-    buf_drop(&f->plain, frame.total);
+    buf_drop_front(&f->plain, frame.total_size);
     return is_whole ? msg : far_read_msg(f);
 }
 

@@ -21,7 +21,7 @@ struct far {
 
 /* `id` 0: without a certificate. */
 void far_init(struct far *f, struct world *w, int fd, raft_id id);
-void far_start(struct far *f, enum tls_end end);
+void far_start(struct far *f, enum tls_role end);
 /* Does both, on a new connection to the node `to`. */
 void far_dial(struct far *f, struct world *w, raft_id to, raft_id id);
 void far_done(struct far *f);

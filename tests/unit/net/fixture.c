@@ -111,7 +111,7 @@ static int member_check(void *arg, const struct peer_hello *hello, struct peer_r
     if (m->removed == hello->id) {
         (void)snprintf(refusal->why, sizeof refusal->why, "node %u was removed", hello->id);
         refusal->cluster = m->hello.cluster;
-        refusal->index = 7;
+        refusal->removal_index = 7;
         return -RD_EREMOVED;
     }
     if (m->refuses == hello->id || m->refuses == UINT32_MAX) {
@@ -145,7 +145,7 @@ static void member_message(void *arg, raft_id from, struct peer_msg *msg)
     struct member *m = arg;
     struct seen *s = &m->seen[m->seen_count % FIXTURE_MESSAGES_MAX];
 
-    *s = (struct seen){.from = from, .type = msg->type, .process = msg->process};
+    *s = (struct seen){.from = from, .type = msg->type, .process = msg->sender_process};
     if (msg->type == PEER_RAFT) {
         s->seq = msg->raft.seq;
         s->entries_count = msg->raft.entries_count;
@@ -210,15 +210,15 @@ struct member *world_open_silent(struct world *w, raft_id id)
 {
     struct member *m = &w->members[id - 1];
     const struct net_ops ops = {.arg = m,
-                                .greeting = member_greeting,
-                                .check = member_check,
-                                .relation = member_relation,
-                                .hello = member_hello,
+                                .get_own_hello = member_greeting,
+                                .check_hello = member_check,
+                                .get_peer_relation = member_relation,
+                                .on_hello = member_hello,
                                 .message = member_message,
                                 .link_down = member_link_down,
-                                .gone = member_gone,
-                                .failed = member_failed,
-                                .refused = member_refused};
+                                .on_peer_gone = member_gone,
+                                .on_dial_failed = member_failed,
+                                .on_refused_by_peer = member_refused};
     struct tls_context *tls = w->with_tls ? certs_context(id) : NULL;
     struct net_config config = {
         .tls = tls,
@@ -252,7 +252,7 @@ void world_close(struct world *w, raft_id id)
     w->members[id - 1].net = NULL;
 }
 
-static void target_make(raft_id id, uint16_t port, struct node_target *out)
+static void target_make(raft_id id, uint16_t port, struct node_link_target *out)
 {
     out->id = id;
     (void)snprintf(out->address, sizeof out->address, "127.0.0.1:%u", port);
@@ -260,7 +260,7 @@ static void target_make(raft_id id, uint16_t port, struct node_target *out)
 
 void world_target(struct world *w, raft_id from, raft_id a, raft_id b)
 {
-    struct node_target targets[2];
+    struct node_link_target targets[2];
     uint32_t count = 0;
 
     if (a) {
@@ -274,7 +274,7 @@ void world_target(struct world *w, raft_id from, raft_id a, raft_id b)
 
 void world_target_port(struct world *w, raft_id from, raft_id to, uint16_t port)
 {
-    struct node_target target;
+    struct node_link_target target;
 
     target_make(to, port, &target);
     net_set_targets(w->members[from - 1].net, &target, 1);
@@ -296,7 +296,7 @@ uint16_t port_of(const struct listener *l)
 {
     char text[UNITS_ADDRESS_SIZE];
 
-    listener_address(l, text, sizeof text);
+    listener_format_addresses(l, text, sizeof text);
     return (uint16_t)strtoul(strrchr(text, ':') + 1, NULL, 10);
 }
 

@@ -27,12 +27,12 @@ static void only_a_change_is_an_edit(void **state)
 
     (void)state;
     address_book_put(&book, &(struct host_port){"10.0.0.1", 7400}, &both);
-    assert_int_equal(book.edits, 0);
+    assert_int_equal(book.edit_count, 0);
     address_book_put(&book, &web, &both);
     address_book_put(&book, &(struct host_port){"WEB", 7400}, &turned);
-    assert_int_equal(book.edits, 1);
+    assert_int_equal(book.edit_count, 1);
     address_book_put(&book, &web, &other);
-    assert_int_equal(book.edits, 2);
+    assert_int_equal(book.edit_count, 2);
     assert_int_equal(book.count, 1);
     assert_int_equal(address_book_get(&book, &(struct host_port){"web", 7401}).count, 0);
     address_book_done(&book);
@@ -76,7 +76,7 @@ static void only_a_whole_file_is_read(void **state)
     const struct address_list read = address_book_get(&book, &web);
     assert_int_equal(read.count, 2);
     assert_true(address_list_has(&read, &list.items[0]) && address_list_has(&read, &list.items[1]));
-    assert_int_equal(book.edits, 0);
+    assert_int_equal(book.edit_count, 0);
     address_book_done(&book);
     buf_done(&file);
 }

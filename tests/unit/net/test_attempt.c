@@ -167,7 +167,7 @@ static void the_end_of_a_link_is_not_a_failed_attempt(void **state)
 
 static struct member *open_with_target(struct world *w, const char *address)
 {
-    struct node_target target = {.id = 2};
+    struct node_link_target target = {.id = 2};
 
     world_init(w);
     struct member *m = world_open(w, 1);

@@ -48,7 +48,7 @@ static void end_message(void *arg, struct peer_msg *msg)
         e->conn = NULL;
     } else if (e->drain_at_message) {
         struct peer_msg last = heartbeat(1, 2, 77);
-        assert_true(queue_put(&e->conn->out, &last, UINT32_MAX));
+        assert_true(queue_put(&e->conn->send_queue, &last, UINT32_MAX));
         conn_drain(e->conn);
         e->conn = NULL;
     }
@@ -80,7 +80,7 @@ static void end_open(struct world *w, struct end *e)
     int fd = accept4(listener, (struct sockaddr *)&from, &size, SOCK_CLOEXEC | SOCK_NONBLOCK);
     assert_true(fd >= 0);
     assert_int_equal(close(listener), 0);
-    e->conn = conn_accepted(&e->env, fd, (struct sockaddr *)&from, &end_ops, e);
+    e->conn = conn_new_accepted(&e->env, fd, (struct sockaddr *)&from, &end_ops, e);
 }
 
 static void end_done(struct end *e)
@@ -129,7 +129,7 @@ static void bad_bytes(const void *bytes, size_t size, bool trusted, int code)
     world_init(&w);
     end_open(&w, &e);
     if (trusted) {
-        conn_trust(e.conn);
+        conn_allow_large_frames(e.conn);
     }
     raw_send(e.raw, bytes, size);
     until(&w, e.failures == 1);
@@ -178,11 +178,11 @@ static void memory_follows_the_bytes(void **state)
     world_turn(&w);
     raw_send(e.raw, head, 3);
     until(&w, e.stats.bytes_in == 3);
-    assert_true(e.conn->in.capacity <= FRAME_HELLO_MAX); /* as for a stranger */
-    conn_trust(e.conn);
+    assert_true(e.conn->input.capacity <= FRAME_HELLO_MAX); /* as for a stranger */
+    conn_allow_large_frames(e.conn);
     raw_send(e.raw, head + 3, 5);
     until(&w, e.stats.bytes_in == 8);
-    assert_int_equal(e.conn->in.capacity, CONN_BUFFER_SIZE);
+    assert_int_equal(e.conn->input.capacity, CONN_BUFFER_SIZE);
     end_done(&e);
     world_done(&w);
 }
@@ -198,7 +198,7 @@ static void large_frame_takes_one_frame_and_gives_it_back(void **state)
     (void)state;
     world_init(&w);
     end_open(&w, &e);
-    conn_trust(e.conn);
+    conn_allow_large_frames(e.conn);
     peer_encode(&msg, &bytes);
     mono_ms deadline = mono_now_ms() + 10000;
     for (size_t at = 0; e.messages == 0 && mono_now_ms() < deadline;) {
@@ -206,12 +206,12 @@ static void large_frame_takes_one_frame_and_gives_it_back(void **state)
             at < bytes.size ? send(e.raw, bytes.data + at, bytes.size - at, MSG_NOSIGNAL) : 0;
         at += n > 0 ? (size_t)n : 0;
         world_turn(&w);
-        most = max_u64(e.conn->in.capacity, most);
+        most = max_u64(e.conn->input.capacity, most);
     }
     assert_int_equal(e.messages, 1);
     assert_int_equal(e.last_seq, 5);
     assert_true(most <= bytes.size);
-    assert_true(e.conn->in.capacity <= CONN_BUFFER_SIZE);
+    assert_true(e.conn->input.capacity <= CONN_BUFFER_SIZE);
     peer_msg_done(&msg);
     buf_done(&bytes);
     end_done(&e);
@@ -237,7 +237,7 @@ static uint8_t flags_sent(struct world *w, struct end *e)
     uint8_t bytes[FRAME_HELLO_MAX];
     ssize_t got = -1;
 
-    assert_true(queue_put(&e->conn->out, &msg, UINT32_MAX));
+    assert_true(queue_put(&e->conn->send_queue, &msg, UINT32_MAX));
     conn_flush(e->conn);
     until(w, got > FRAME_HEAD || (got = recv(e->raw, bytes, sizeof bytes, 0)) > FRAME_HEAD);
     return bytes[5];
@@ -275,7 +275,7 @@ static void put_parts(struct buf *out, const struct buf *whole, size_t from, siz
 {
     for (size_t at = from; at < whole->size; at += step) {
         size_t left = whole->size - at;
-        peer_encode_part(whole->data + at, min_u64(left, step), out);
+        peer_encode_fragment(whole->data + at, min_u64(left, step), out);
     }
 }
 
@@ -291,7 +291,7 @@ static int fate_of_parts(struct world *w, bool trusted, uint32_t size, size_t fi
 
     end_open(w, &e);
     if (trusted) {
-        conn_trust(e.conn);
+        conn_allow_large_frames(e.conn);
     }
     peer_encode(&msg, &whole);
     for (size_t i = 0; i < more; i++) {
@@ -337,7 +337,7 @@ static void a_frame_has_to_be_complete_in_time(void **state)
     world_init(&w);
     peer_encode(&msg, &bytes);
     end_open(&w, &e);
-    e.env.frame_ms = 300;
+    e.env.frame_timeout_ms = 300;
     conn_set_deadline(e.conn, 400, "its owner's");
     raw_send(e.raw, bytes.data, 3);
     mono_ms start = mono_now_ms();
@@ -347,7 +347,7 @@ static void a_frame_has_to_be_complete_in_time(void **state)
     end_done(&e);
 
     end_open(&w, &e);
-    e.env.frame_ms = 700;
+    e.env.frame_timeout_ms = 700;
     for (int i = 0; i < 5; i++) { /* frames without a gap between them: each has its own time */
         if (i > 0) {
             raw_send(e.raw, bytes.data + bytes.size - 1, 1);
@@ -525,20 +525,20 @@ static void a_blocked_socket_continues_later(void **state)
     assert_int_equal(setsockopt(e.conn->fd, SOL_SOCKET, SO_SNDBUF, &least, sizeof least), 0);
     for (uint64_t seq = 1; seq <= frames; seq++) {
         struct peer_msg msg = append(1, 2, seq, 1, 30000); /* too short to be cut into parts */
-        assert_true(queue_put(&e.conn->out, &msg, UINT32_MAX));
+        assert_true(queue_put(&e.conn->send_queue, &msg, UINT32_MAX));
         peer_msg_done(&msg);
     }
     conn_flush(e.conn);
-    assert_true(e.conn->blocked);
-    size_t before = queue_bytes(&e.conn->out);
+    assert_true(e.conn->awaits_writable);
+    size_t before = queue_bytes(&e.conn->send_queue);
     conn_flush(e.conn); /* does nothing while the connection is blocked */
-    assert_int_equal(queue_bytes(&e.conn->out), before);
+    assert_int_equal(queue_bytes(&e.conn->send_queue), before);
     for (uint64_t seq = 1; seq <= frames; seq++) {
         struct peer_msg msg = raw_receive(&w, e.raw);
         assert_int_equal(msg.raft.seq, seq);
         peer_msg_done(&msg);
     }
-    until(&w, !e.conn->blocked);
+    until(&w, !e.conn->awaits_writable);
     assert_int_equal(e.stats.frames_out, frames);
     end_done(&e);
     world_done(&w);
@@ -557,7 +557,7 @@ static void writing_to_a_closed_peer_fails(void **state)
     assert_int_equal(setsockopt(e.raw, SOL_SOCKET, SO_LINGER, &reset, sizeof reset), 0);
     assert_int_equal(close(e.raw), 0);
     e.raw = dup(STDERR_FILENO);
-    assert_true(queue_put(&e.conn->out, &msg, UINT32_MAX));
+    assert_true(queue_put(&e.conn->send_queue, &msg, UINT32_MAX));
     struct conn *c = e.conn;
     conn_flush(c);
     assert_int_equal(e.failures, 1);

@@ -54,7 +54,7 @@ static void stop_member(struct stage *s, int fd)
 /* `other`: a member that is dialled at its own address, or 0. */
 static void dial_name(struct stage *s, raft_id other)
 {
-    struct node_target targets[2] = {{.id = 2}, {.id = other}};
+    struct node_link_target targets[2] = {{.id = 2}, {.id = other}};
 
     memcpy(targets[0].address, address, sizeof address);
     (void)snprintf(targets[1].address, sizeof targets[1].address, "127.0.0.1:%u", s->port);
@@ -144,7 +144,7 @@ static void another_cluster_counts_only_until_the_member_has_answered(void **sta
     refuse(&s, other, -RD_EWRONG_CLUSTER);
     stop_member(&s, stage_up(&s, 1));
     refuse(&s, other, -RD_EWRONG_CLUSTER);
-    until(&s.w, stage_link(&s)->state == LINK_WAITING && !stage_link(&s)->report_failed);
+    until(&s.w, stage_link(&s)->state == LINK_WAITING && !stage_link(&s)->must_report_failure);
     assert_int_equal(s.m->fail_code, -RD_EUNREACHABLE);
     assert_int_equal(s.m->refusals[2], 1);
     assert_int_equal(close(other), 0);
@@ -184,7 +184,7 @@ static void a_silent_listener_does_not_win(void **state)
     assert_int_equal(s.m->fails[2], 0);
 
     /* The member returns while the link waits for the silent one. */
-    until(&s.w, stage_link(&s)->state == LINK_HELLO && stage_link(&s)->dial.code);
+    until(&s.w, stage_link(&s)->state == LINK_HELLO && stage_link(&s)->dial.first_error);
     const uint32_t fails = s.m->fails[2];
     start_member(&s);
     const int inbound = raw_connect(s.m->port);

@@ -77,7 +77,7 @@ static void ends_as(struct stage *s, int fd, bool is_copy, const char *why)
 
     assert_int_equal(msg.type, PEER_REFUSAL);
     assert_int_equal(msg.refusal->code, -RD_EINVALID);
-    assert_int_equal(msg.refusal->is_copy, is_copy);
+    assert_int_equal(msg.refusal->is_copied_store, is_copy);
     assert_string_equal(msg.refusal->why, why);
     peer_msg_done(&msg);
     raw_until_closed(&s->w, fd, 1000);
@@ -232,7 +232,7 @@ static void the_copy_takes_over(void **state)
     link = link_of(&s, 5, B);
     int again = inbound_of(&s, 5, B);
     works(&s, again, 6);
-    assert_int_equal(stage_link(&s)->copy, 0);
+    assert_int_equal(stage_link(&s)->duplicate_process, 0);
     ends_as_copy(&s, dial_of(&s, 4, A)); /* now the first one is the copy */
     assert_int_equal(close(old), 0);
     close_all(&s, link, again);
@@ -319,7 +319,8 @@ static int refuses_b(void *arg, const struct peer_hello *hello, const char *reac
     if (hello->process != B || (accepts_if_reached && reached[0])) {
         return 0;
     }
-    *refusal = (struct peer_refusal){.code = -RD_EINVALID, .is_copy = true, .why = "a copy"};
+    *refusal =
+        (struct peer_refusal){.code = -RD_EINVALID, .is_copied_store = true, .why = "a copy"};
     return refusal->code;
 }
 
@@ -329,7 +330,7 @@ static void a_copy_that_the_node_knows(void **state)
 
     (void)state;
     stage_open(&s);
-    stage_link(&s)->net->ops.check_copy = refuses_b;
+    stage_link(&s)->net->ops.check_copied_data = refuses_b;
     int link = stage_accept(&s);
     send_hello_of(link, 5, B);
     ends_as(&s, link, true, "a copy");

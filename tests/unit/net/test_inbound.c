@@ -294,10 +294,10 @@ static struct member *open_with_secrets(struct world *w, bool empty)
 
     m->hello.empty = empty;
     m->hello.bindings_count = 1;
-    m->hello.bindings[0].id = 1;
-    m->hello.bindings[0].store = m->hello.store;
+    m->hello.store_bindings[0].id = 1;
+    m->hello.store_bindings[0].store = m->hello.store;
     memcpy(m->hello.cluster_name, "prod", 5);
-    memcpy(m->hello.member_list, "1@a:1", 6);
+    memcpy(m->hello.founder_list, "1@a:1", 6);
     memcpy(m->hello.uri, "amqp://u:p@h", 13);
     net_set_hello(m->net, &m->hello);
     return m;
@@ -313,7 +313,7 @@ static void hears(struct world *w, int fd, bool list, bool cluster)
     assert_true(uuid_is_set(&msg.hello->store));
     assert_int_equal(uuid_is_set(&msg.hello->cluster), cluster);
     assert_int_equal(msg.hello->bindings_count, cluster ? 1 : 0);
-    assert_string_equal(msg.hello->member_list, list ? "1@a:1" : "");
+    assert_string_equal(msg.hello->founder_list, list ? "1@a:1" : "");
     assert_string_equal(msg.hello->cluster_name, list ? "prod" : "");
     assert_string_equal(msg.hello->uri, list ? "amqp://u:p@h" : "");
     peer_msg_done(&msg);
@@ -482,7 +482,7 @@ static void accepted_are_limited(void **state)
     int again = say_hello(&w, m->port, 102, 2); /* one of them connects again */
     raw_until_closed(&w, members[2], 1000);
     assert_int_equal(world_stats(&w, 1).inbound, NET_ACCEPTED_MAX);
-    assert_int_equal(TAILQ_FIRST(&m->net->accepted)->id, 100);
+    assert_int_equal(TAILQ_FIRST(&m->net->accepted_conns)->id, 100);
     assert_int_equal(close(listener), 0);
     assert_int_equal(close(newer), 0);
     assert_int_equal(close(again), 0);

@@ -377,7 +377,7 @@ static void a_lost_segment_does_not_delay_the_hint(void **state)
 
         stage_open(&s);
         const int fd = stage_up(&s, 1);
-        const uint64_t first = stage_link(&s)->dialled;
+        const uint64_t first = stage_link(&s)->dial_sequence;
         still_ms(&s.w, NET_BACKOFF_MIN_MS + 1, world_is_up(&s.w, 1, 2));
         const bool loses = lose_from(s.listener, lost[i]);
         assert_int_equal(close(fd), 0);
@@ -385,10 +385,10 @@ static void a_lost_segment_does_not_delay_the_hint(void **state)
             stage_done(&s);
             skip(); /* newer kernels let only root filter a TCP socket */
         }
-        until(&s.w, stage_link(&s)->dialled >= first + 2);
+        until(&s.w, stage_link(&s)->dial_sequence >= first + 2);
         assert_int_equal(s.m->fails[2], 0);
         /* A slow link gets its time with the second dial. */
-        still_ms(&s.w, 5 * NET_REDIAL_MS, stage_link(&s)->dialled == first + 2);
+        still_ms(&s.w, 5 * NET_REDIAL_MS, stage_link(&s)->dial_sequence == first + 2);
         stage_done(&s);
     }
 }
@@ -400,11 +400,11 @@ static void a_busy_peer_is_not_dialled_twice(void **state)
     (void)state;
     stage_open(&s);
     int fd = stage_up(&s, 1);
-    const uint64_t first = stage_link(&s)->dialled;
+    const uint64_t first = stage_link(&s)->dial_sequence;
     still_ms(&s.w, NET_BACKOFF_MIN_MS + 1, world_is_up(&s.w, 1, 2));
     assert_int_equal(close(fd), 0);
     fd = stage_accept(&s);
-    still_ms(&s.w, 5 * NET_REDIAL_MS, stage_link(&s)->dialled == first + 1);
+    still_ms(&s.w, 5 * NET_REDIAL_MS, stage_link(&s)->dial_sequence == first + 1);
     assert_int_equal(close(fd), 0);
     stage_done(&s);
 }
@@ -552,11 +552,11 @@ static void a_dial_without_an_answer_is_given_up(void **state)
     until(&s.w, mono_now_ms() > start + NET_STALE_CONNECT_MS + 20);
     assert_int_equal(stage_link(&s)->state, LINK_CONNECTING);
     tries = stage_link(&s)->tries;
-    mono_ms since = stage_link(&s)->since;
+    mono_ms since = stage_link(&s)->state_since;
     int inbound = say_hello(&s, 1);
     assert_int_equal(stage_link(&s)->state, LINK_CONNECTING);
     assert_int_equal(stage_link(&s)->tries, tries + 1);
-    assert_true(stage_link(&s)->since > since);
+    assert_true(stage_link(&s)->state_since > since);
     until_ms(&s.w, 2 * DIAL_CONNECT_MS, trouble_has(&s, "does not answer"));
     for (int i = 0; i < 8; i++) {
         assert_int_equal(close(fillers[i]), 0);
@@ -569,7 +569,7 @@ static void a_dial_without_an_answer_is_given_up(void **state)
 
 static void use_names(struct stage *s, const char *host)
 {
-    struct node_target target = {.id = 2};
+    struct node_link_target target = {.id = 2};
 
     world_init(&s->w);
     s->m = world_open(&s->w, 1);
@@ -634,7 +634,7 @@ static void impossible_name(void **state)
 static void unreachable_address(void **state)
 {
     struct world w;
-    struct node_target target = {.id = 2, .address = "255.255.255.255:7400"};
+    struct node_link_target target = {.id = 2, .address = "255.255.255.255:7400"};
 
     (void)state;
     world_init(&w);
@@ -649,7 +649,7 @@ static void unreachable_address(void **state)
 static void an_added_server_is_dialled_without_a_wait(void **state)
 {
     struct world w;
-    struct node_target target = {.id = 2, .address = "255.255.255.255:7400"};
+    struct node_link_target target = {.id = 2, .address = "255.255.255.255:7400"};
 
     (void)state;
     world_init(&w);
@@ -704,7 +704,7 @@ static void closed_while_resolving(void **state)
 static void not_an_address(void **state)
 {
     struct world w;
-    struct node_target target = {.id = 2, .address = "nonsense"};
+    struct node_link_target target = {.id = 2, .address = "nonsense"};
 
     (void)state;
     world_init(&w);

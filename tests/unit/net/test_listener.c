@@ -43,7 +43,7 @@ static struct listener *open_on(struct world *w, const char *host, uint32_t *cou
     struct listener *l = NULL;
 
     (void)snprintf(at.host, sizeof at.host, "%s", host);
-    assert_int_equal(listener_new(w->base, &at, 5000, accepted_cb, count, &l), 0);
+    assert_int_equal(listener_new_for_peers(w->base, &at, 5000, accepted_cb, count, &l), 0);
     return l;
 }
 
@@ -89,10 +89,10 @@ static void accepts_only_as_many_as_allowed(void **state)
         assert_int_equal(count, pass);
     }
     takes_more = true;
-    listener_hold(l, true);
-    listener_hold(l, true);
+    listener_set_paused(l, true);
+    listener_set_paused(l, true);
     still_ms(&w, 30, count == 2);
-    listener_hold(l, false);
+    listener_set_paused(l, false);
     until(&w, count == 3);
     accepted_close();
     for (int i = 0; i < 3; i++) {
@@ -143,7 +143,7 @@ static void listens_on_each_address_of_a_name(void **state)
         assert_int_equal(close(fd), 0);
     }
     evutil_freeaddrinfo(list);
-    listener_address(l, text, sizeof text);
+    listener_format_addresses(l, text, sizeof text);
     assert_non_null(strstr(text, "127.0.0.1:"));
     assert_true(listener_is_local(l));
     listener_free(l);
@@ -157,7 +157,7 @@ static void refused(struct world *w, const char *host, uint16_t port, int code, 
 
     (void)snprintf(at.host, sizeof at.host, "%s", host);
     log_catch();
-    assert_int_equal(listener_new(w->base, &at, 5000, accepted_cb, NULL, &l), code);
+    assert_int_equal(listener_new_for_peers(w->base, &at, 5000, accepted_cb, NULL, &l), code);
     assert_int_equal(log_release(text), 1);
     assert_null(l);
 }
@@ -204,9 +204,9 @@ static void rests_without_descriptors(void **state)
     assert_int_equal(count, 0);
     assert_true(turns < 400); /* 5 ms each, so the loop does not spin */
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &before), 0);
-    listener_hold(l, true); /* it stays held after the pause */
+    listener_set_paused(l, true); /* it stays held after the pause */
     still_ms(&w, SHORTAGE_REST_MS + 50, count == 0);
-    listener_hold(l, false);
+    listener_set_paused(l, false);
     until_ms(&w, 1000, count == 1);
     assert_int_equal(log_release("cannot accept connections"), 1);
     accepted_close();
@@ -234,7 +234,7 @@ static void a_shortage_is_logged_once_a_minute(void **state)
     (void)state;
     world_init(&w);
     struct listener *l = open_on(&w, "127.0.0.1", &count);
-    l->kind->logged_at = 0; /* other tests have had a shortage */
+    l->kind->shortage_logged_at = 0; /* other tests have had a shortage */
     log_catch();
     for (uint32_t i = 1; i <= 10; i++) {
         int fd = raw_connect(port_of(l));
@@ -245,7 +245,7 @@ static void a_shortage_is_logged_once_a_minute(void **state)
         accepted_close();
         assert_int_equal(close(fd), 0);
     }
-    l->kind->logged_at -= SHORTAGE_LOG_MS; /* a minute ago */
+    l->kind->shortage_logged_at -= SHORTAGE_LOG_MS; /* a minute ago */
     accept_without_descriptors(l);
     assert_int_equal(log_release("raise LimitNOFILE"), 2);
     listener_free(l);

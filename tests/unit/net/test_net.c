@@ -41,12 +41,12 @@ static void two_nodes_talk_both_ways_in_order(void **state)
     for (raft_id id = 1; id <= 3; id++) {
         char host[SOCKET_HOST_SIZE] = "";
 
-        net_host(one->net, id, id == 1, host);
+        net_member_ip(one->net, id, id == 1, host);
         assert_string_equal(host, id < 3 ? "127.0.0.1" : "");
     }
     assert_int_equal(world_stats(&w, 1).inbound, 1);
     assert_int_equal(world_stats(&w, 1).outbound, 1);
-    assert_int_equal(world_stats(&w, 1).dropped, 0);
+    assert_int_equal(world_stats(&w, 1).dropped_frames, 0);
     assert_int_equal(world_stats(&w, 1).bytes_out, world_stats(&w, 2).bytes_in);
     assert_int_equal(world_stats(&w, 1).frames_out, world_stats(&w, 2).frames_in);
     world_done(&w);
@@ -160,7 +160,7 @@ static void heartbeats_overtake_entries(void **state)
         send_append(&w, 1, 2, seq, 1, 1000000);
     }
     net_flush(w.members[0].net);
-    assert_true(queue_bytes(&link_find(w.members[0].net, 2)->conn->out) > 19 * 1000000);
+    assert_true(queue_bytes(&link_find(w.members[0].net, 2)->conn->send_queue) > 19 * 1000000);
     send_heartbeat(&w, 1, 2, 100);
     until_ms(&w, 20000, two->seen_count == 21);
     assert_int_equal(position(two, 100), 0); /* before the rest of the first one */
@@ -183,7 +183,7 @@ static void a_full_queue_drops_and_reports_it(void **state)
     for (uint64_t seq = 1; seq <= 10; seq++) {
         send_append(&w, 1, 2, seq, 1, 1000000);
     }
-    uint64_t dropped = world_stats(&w, 1).dropped;
+    uint64_t dropped = world_stats(&w, 1).dropped_frames;
     assert_int_equal(dropped, 7);
     assert_int_equal(one->downs[2], 0); /* not called inside net_send() */
     until(&w, one->downs[2] == 1);      /* one call for all of them */
@@ -205,7 +205,7 @@ static void messages_without_a_link_are_dropped(void **state)
     send_heartbeat(&w, 1, 2, 1);
     assert_false(net_is_connected(one->net, 2));
     assert_string_equal(net_link_error(one->net, 2), "no link is kept to this node");
-    assert_int_equal(world_stats(&w, 1).dropped, 0);
+    assert_int_equal(world_stats(&w, 1).dropped_frames, 0);
     world_done(&w);
 }
 

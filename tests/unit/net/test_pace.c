@@ -23,7 +23,7 @@ struct wire {
 
 static void wire_open(struct wire *w, double rate, uint32_t trip_us)
 {
-    *w = (struct wire){.rate = rate, .sight = {.now_us = 1000000, .trip_us = trip_us}};
+    *w = (struct wire){.rate = rate, .sight = {.now_us = 1000000, .min_rtt_us = trip_us}};
     pace_init(&w->pace);
 }
 
@@ -33,7 +33,7 @@ static void wire_pass(struct wire *w)
 {
     uint64_t most = (uint64_t)(w->rate / 1000);
     uint64_t left = w->written - w->arrived;
-    uint32_t trip_ms = w->sight.trip_us / 1000;
+    uint32_t trip_ms = w->sight.min_rtt_us / 1000;
 
     w->arrived += min_u64(left, most);
     w->ms++;
@@ -41,7 +41,7 @@ static void wire_pass(struct wire *w)
     w->arrived_at[w->ms] = w->arrived;
     w->sight.now_us += 1000;
     w->sight.acked = w->ms > trip_ms ? w->arrived_at[w->ms - trip_ms] : 0;
-    w->sight.out = (size_t)(w->written - w->sight.acked);
+    w->sight.unacked_bytes = (size_t)(w->written - w->sight.acked);
 }
 
 /* How long the acknowledgement of a byte takes that is written now, in ms; UINT64_MAX: for ever. */
@@ -51,14 +51,14 @@ static uint64_t wire_run(struct wire *w, uint32_t ms)
 
     while (w->ms < end) {
         size_t allowed = pace_update(&w->pace, &w->sight);
-        pace_wrote(&w->pace, allowed);
+        pace_count_written(&w->pace, allowed);
         pace_set_limited(&w->pace, true);
         w->written += allowed;
         for (uint32_t i = 0; i < w->pace.wait_ms; i++) {
             wire_pass(w);
         }
     }
-    return w->rate > 0 ? (uint64_t)((double)w->pace.window / w->rate * 1000) : UINT64_MAX;
+    return w->rate > 0 ? (uint64_t)((double)w->pace.window_bytes / w->rate * 1000) : UINT64_MAX;
 }
 
 static void bytes_under_way_arrive_soon(void **state)
@@ -105,7 +105,7 @@ static void the_window_follows_the_link(void **state)
     assert_in_range(wire_run(&w, 3000), 50, 70);
     w.rate = 0; /* the link stops, and is checked less often */
     (void)wire_run(&w, 1000);
-    assert_int_equal(w.pace.window, PACE_WINDOW_MIN);
+    assert_int_equal(w.pace.window_bytes, PACE_WINDOW_MIN);
     w.rate = 1000e6 / 8;
     assert_in_range(wire_run(&w, 1000), 50, 70);
 }
@@ -117,11 +117,11 @@ static void small_messages_are_not_delayed(void **state)
 
     (void)state;
     pace_init(&p);
-    assert_int_equal(pace_allowed(&p, -1), PACE_WINDOW_MIN);
-    pace_wrote(&p, 1000);
+    assert_int_equal(pace_allowed_bytes(&p, -1), PACE_WINDOW_MIN);
+    pace_count_written(&p, 1000);
     pace_set_limited(&p, false);
-    assert_int_equal(pace_allowed(&p, -1), PACE_WINDOW_MIN - 1000);
-    assert_int_equal(p.window, PACE_WINDOW_MIN);
+    assert_int_equal(pace_allowed_bytes(&p, -1), PACE_WINDOW_MIN - 1000);
+    assert_int_equal(p.window_bytes, PACE_WINDOW_MIN);
 }
 
 int main(void)

@@ -17,14 +17,14 @@ static uint64_t drain(struct queue *q, size_t step, struct buf *out)
     uint64_t frames = 0;
     int count;
 
-    while ((count = queue_iov(q, SIZE_MAX, iov)) > 0) {
+    while ((count = queue_fill_iov(q, SIZE_MAX, iov)) > 0) {
         size_t left = step;
         for (int i = 0; i < count && left; i++) {
             size_t take = min_u64(iov[i].iov_len, left);
             buf_put(out, iov[i].iov_base, take);
             left -= take;
         }
-        frames += queue_written(q, step - left);
+        frames += queue_remove_written(q, step - left);
     }
     return frames;
 }
@@ -36,7 +36,7 @@ static uint32_t sequence(const struct buf *bytes, uint64_t *seqs, uint32_t max)
     struct frame frame;
     struct peer_msg msg;
 
-    for (size_t at = 0; at < bytes->size; at += frame.total) {
+    for (size_t at = 0; at < bytes->size; at += frame.total_size) {
         assert_int_equal(
             frame_parse(bytes->data + at, bytes->size - at, FRAME_PEER_MAX, &frame, NULL), 1);
         assert_int_equal(peer_decode(&frame, &msg), 0);
@@ -67,30 +67,30 @@ static void lanes(void **state)
     struct peer_msg msg = heartbeat(1, 2, 1);
 
     (void)state;
-    assert_int_equal(queue_lane_of(&msg), QUEUE_URGENT);
+    assert_int_equal(queue_choose_lane(&msg), QUEUE_URGENT);
     msg.raft.keep_order = true;
-    assert_int_equal(queue_lane_of(&msg), QUEUE_BULK);
+    assert_int_equal(queue_choose_lane(&msg), QUEUE_BULK);
     msg.raft.keep_order = false;
     msg.raft.entries_count = 1;
-    assert_int_equal(queue_lane_of(&msg), QUEUE_BULK);
+    assert_int_equal(queue_choose_lane(&msg), QUEUE_BULK);
     msg.type = PEER_FORWARD;
-    assert_int_equal(queue_lane_of(&msg), QUEUE_BULK);
+    assert_int_equal(queue_choose_lane(&msg), QUEUE_BULK);
     msg.type = PEER_FORWARD_REPLY;
-    assert_int_equal(queue_lane_of(&msg), QUEUE_BULK);
+    assert_int_equal(queue_choose_lane(&msg), QUEUE_BULK);
     msg.type = PEER_HELLO;
-    assert_int_equal(queue_lane_of(&msg), QUEUE_URGENT);
+    assert_int_equal(queue_choose_lane(&msg), QUEUE_URGENT);
     msg.type = PEER_REFUSAL;
-    assert_int_equal(queue_lane_of(&msg), QUEUE_URGENT);
+    assert_int_equal(queue_choose_lane(&msg), QUEUE_URGENT);
     msg.type = PEER_PROGRESS_ASK;
-    assert_int_equal(queue_lane_of(&msg), QUEUE_URGENT);
+    assert_int_equal(queue_choose_lane(&msg), QUEUE_URGENT);
     msg.type = PEER_PROGRESS;
-    assert_int_equal(queue_lane_of(&msg), QUEUE_URGENT);
+    assert_int_equal(queue_choose_lane(&msg), QUEUE_URGENT);
     msg.type = PEER_CHANGE;
-    assert_int_equal(queue_lane_of(&msg), QUEUE_URGENT);
+    assert_int_equal(queue_choose_lane(&msg), QUEUE_URGENT);
     msg.type = PEER_CHANGE_REPLY;
-    assert_int_equal(queue_lane_of(&msg), QUEUE_URGENT);
+    assert_int_equal(queue_choose_lane(&msg), QUEUE_URGENT);
     msg.type = PEER_LEASES;
-    assert_int_equal(queue_lane_of(&msg), QUEUE_URGENT);
+    assert_int_equal(queue_choose_lane(&msg), QUEUE_URGENT);
 }
 
 static void empty_has_nothing_to_write(void **state)
@@ -100,8 +100,8 @@ static void empty_has_nothing_to_write(void **state)
 
     (void)state;
     queue_init(&q);
-    assert_int_equal(queue_iov(&q, SIZE_MAX, iov), 0);
-    assert_int_equal(queue_written(&q, 0), 0);
+    assert_int_equal(queue_fill_iov(&q, SIZE_MAX, iov), 0);
+    assert_int_equal(queue_remove_written(&q, 0), 0);
     queue_done(&q);
 }
 
@@ -136,11 +136,11 @@ static void a_partly_written_frame_is_finished_first(void **state)
     queue_init(&q);
     put_bulk(&q, 1, 1000, UINT32_MAX, true);
     put_bulk(&q, 2, 1000, UINT32_MAX, true);
-    assert_int_equal(queue_iov(&q, SIZE_MAX, iov), 1);
+    assert_int_equal(queue_fill_iov(&q, SIZE_MAX, iov), 1);
     buf_put(&out, iov[0].iov_base, 10);
-    assert_int_equal(queue_written(&q, 10), 0);
+    assert_int_equal(queue_remove_written(&q, 10), 0);
     put_urgent(&q, 3);
-    assert_int_equal(queue_iov(&q, SIZE_MAX, iov), 3);
+    assert_int_equal(queue_fill_iov(&q, SIZE_MAX, iov), 3);
     assert_int_equal(drain(&q, SIZE_MAX, &out), 3);
     assert_int_equal(sequence(&out, seqs, 8), 3);
     assert_memory_equal(seqs, ((uint64_t[]){1, 3, 2}), 3 * sizeof *seqs);
@@ -154,7 +154,7 @@ static void kinds_of(const struct buf *bytes, char *kinds)
     struct frame frame;
     struct peer_msg msg;
 
-    for (size_t at = 0; at < bytes->size; at += frame.total) {
+    for (size_t at = 0; at < bytes->size; at += frame.total_size) {
         assert_int_equal(
             frame_parse(bytes->data + at, bytes->size - at, FRAME_PEER_MAX, &frame, NULL), 1);
         int code = peer_decode(&frame, &msg);
@@ -181,9 +181,9 @@ static void a_long_frame_leaves_in_parts(void **state)
     put_bulk(&q, 1, 4 * QUEUE_PART_SIZE, UINT32_MAX, true);
     put_bulk(&q, 2, 1000, UINT32_MAX, true);
     put_bulk(&q, 3, 4 * QUEUE_PART_SIZE, 5 * QUEUE_PART_SIZE, false); /* all parts or none */
-    assert_true(queue_iov(&q, SIZE_MAX, iov) > 0);
+    assert_true(queue_fill_iov(&q, SIZE_MAX, iov) > 0);
     buf_put(&out, iov[0].iov_base, 10);
-    assert_int_equal(queue_written(&q, 10), 0);
+    assert_int_equal(queue_remove_written(&q, 10), 0);
     put_urgent(&q, 4);
     assert_int_equal(drain(&q, SIZE_MAX, &out), 7);
     kinds_of(&out, kinds);
@@ -210,16 +210,16 @@ static void the_bulk_has_its_limit(void **state)
     (void)state;
     queue_init(&q);
     put_bulk(&q, 1, 200000, UINT32_MAX, true);
-    assert_int_equal(queue_iov(&q, 0, iov), 0);
-    assert_int_equal(size_of(iov, queue_iov(&q, 50000, iov)), 50000);
+    assert_int_equal(queue_fill_iov(&q, 0, iov), 0);
+    assert_int_equal(size_of(iov, queue_fill_iov(&q, 50000, iov)), 50000);
     put_urgent(&q, 2);
-    size_t urgent = size_of(iov, queue_iov(&q, 0, iov));
+    size_t urgent = size_of(iov, queue_fill_iov(&q, 0, iov));
     assert_in_range(urgent, 1, 200);
-    assert_int_equal(size_of(iov, queue_iov(&q, 50000, iov)), urgent + 50000);
-    assert_int_equal(queue_written(&q, urgent + 10), 1);
+    assert_int_equal(size_of(iov, queue_fill_iov(&q, 50000, iov)), urgent + 50000);
+    assert_int_equal(queue_remove_written(&q, urgent + 10), 1);
     /* After a frame that is partly written: some of that is sent, whatever the limit. */
     put_urgent(&q, 3);
-    assert_in_range(size_of(iov, queue_iov(&q, 0, iov)), QUEUE_PART_SIZE, 2 * QUEUE_PART_SIZE);
+    assert_in_range(size_of(iov, queue_fill_iov(&q, 0, iov)), QUEUE_PART_SIZE, 2 * QUEUE_PART_SIZE);
     queue_done(&q);
 }
 
@@ -242,10 +242,10 @@ static void any_cut_keeps_the_frames(void **state)
             } else {
                 put_urgent(&q, seq);
             }
-            assert_true(queue_iov(&q, SIZE_MAX, iov) > 0);
+            assert_true(queue_fill_iov(&q, SIZE_MAX, iov) > 0);
             size_t n = min_u64(iov[0].iov_len, step);
             buf_put(&out, iov[0].iov_base, n);
-            frames += queue_written(&q, n);
+            frames += queue_remove_written(&q, n);
         }
         frames += drain(&q, step, &out);
         assert_int_equal(frames, 40);
@@ -272,7 +272,7 @@ static void many_blocks_leave_in_several_writes(void **state)
     for (uint64_t seq = 1; seq <= 600; seq++) {
         put_bulk(&q, seq, QUEUE_PART_SIZE, UINT32_MAX, true);
     }
-    assert_int_equal(queue_iov(&q, SIZE_MAX, iov), QUEUE_IOV_MAX);
+    assert_int_equal(queue_fill_iov(&q, SIZE_MAX, iov), QUEUE_IOV_MAX);
     assert_int_equal(drain(&q, SIZE_MAX, &out), 600);
     assert_int_equal(sequence(&out, seqs, 700), 600);
     buf_done(&out);

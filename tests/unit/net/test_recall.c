@@ -24,7 +24,7 @@ static int setup(void **state)
     (void)state;
     world_init(&s.w);
     s.m = world_open(&s.w, 1);
-    s.m->net->config.book = &book;
+    s.m->net->config.address_book = &book;
     s.listener = raw_listen(&s.port);
     name.port = s.port;
     assert_int_equal(address_list_resolve(&last, "127.0.0.1", s.port, AI_NUMERICHOST), 0);
@@ -42,7 +42,7 @@ static int teardown(void **state)
 
 static void dial_name(void)
 {
-    struct node_target target = {.id = 2};
+    struct node_link_target target = {.id = 2};
 
     (void)snprintf(target.address, sizeof target.address, "two:%u", s.port);
     net_set_targets(s.m->net, &target, 1);
@@ -113,7 +113,7 @@ static void a_late_answer_with_the_address_keeps_the_link(void **state)
     dial_name();
     const int fd = stage_up(&s, 1);
     names_set("two", "127.0.0.2 127.0.0.1");
-    until(&s.w, !stage_link(&s)->request);
+    until(&s.w, !stage_link(&s)->dns_request);
     assert_true(world_is_up(&s.w, 1, 2));
     assert_false(evtimer_pending(&stage_link(&s)->timer, NULL));
     assert_int_equal(address_book_get(&book, &name).count, 1);
@@ -126,7 +126,7 @@ static void lookups_continue_until_the_name_resolves(void **state)
     names_fail("two", EAI_NONAME);
     dial_name();
     const int fd = stage_up(&s, 1);
-    until(&s.w, names_lookups("two") >= 2 && !stage_link(&s)->request);
+    until(&s.w, names_lookups("two") >= 2 && !stage_link(&s)->dns_request);
     assert_true(world_is_up(&s.w, 1, 2));
     names_set("two", "127.0.0.2");
     assert_abandoned(fd);
@@ -155,7 +155,7 @@ static void a_trial_does_not_dial_it(void **state)
     dial_name();
     const int fd = stage_up(&s, 1);
     struct link *l = stage_link(&s);
-    link_start_trial(l, &l->asking, &(struct trial_spec){.kind = PEER_TRIAL_ASK, .id = 2});
+    link_start_trial(l, &l->ask_trial, &(struct trial_spec){.kind = PEER_TRIAL_ASK, .id = 2});
     until(&s.w, net_trial_result(s.m->net, 2, &why) == NET_TRIAL_UNRESOLVED);
     assert_false(is_dialed());
     assert_int_equal(close(fd), 0);

@@ -52,7 +52,7 @@ static struct resolver_request *ask(const char *address, struct result *result)
 
     *result = (struct result){0};
     assert_int_equal(units_parse_host_port(address, &name), 0);
-    return resolver_ask(resolver, &name, answered, result);
+    return resolver_resolve(resolver, &name, answered, result);
 }
 
 static const char *address_of(const struct result *result, uint32_t i)
@@ -61,7 +61,7 @@ static const char *address_of(const struct result *result, uint32_t i)
 
     assert_true(i < result->answer.list.count);
     assert_null(result->answer.why);
-    socket_text(&result->answer.list.items[i].any, text, NULL);
+    socket_format_address(&result->answer.list.items[i].any, text, NULL);
     return text;
 }
 
@@ -103,7 +103,7 @@ static void only_a_missing_name_is_denied(void **state)
         assert_non_null(ask("a:1", &result));
         until(&w, result.calls == 1);
         assert_non_null(result.answer.why);
-        assert_int_equal(result.answer.is_denied, i < 2);
+        assert_int_equal(result.answer.is_no_such_host, i < 2);
     }
 }
 
@@ -165,7 +165,7 @@ static void a_lookup_fails_without_descriptors(void **state)
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &limit), 0);
     assert_null(request);
     assert_non_null(result.answer.why);
-    assert_false(result.answer.is_denied);
+    assert_false(result.answer.is_no_such_host);
 }
 
 int main(void)

@@ -32,7 +32,7 @@ static void ends_refused(struct world *w, int fd, int code, bool proven)
 
     assert_int_equal(msg.type, PEER_REFUSAL);
     assert_int_equal(msg.refusal->code, code);
-    assert_int_equal(msg.refusal->index, proven ? 7 : 0);
+    assert_int_equal(msg.refusal->removal_index, proven ? 7 : 0);
     assert_int_equal(uuid_is_set(&msg.refusal->cluster), proven);
     if (proven) {
         assert_int_equal(msg.refusal->cluster.bytes[0], 7);
@@ -104,7 +104,7 @@ static void a_removed_node_is_refused_on_its_connection(void **state)
     int three = say(&w, m->port, &hello);
     m->removed = 2;
     m->hello.bindings_count = 1; /* the membership without it: no hello comes before the refusal */
-    m->hello.bindings[0].id = 1;
+    m->hello.store_bindings[0].id = 1;
     net_set_hello(m->net, &m->hello);
     ends_refused(&w, two, -RD_EREMOVED, true);
     struct peer_msg msg = raw_receive(&w, three);
@@ -221,7 +221,7 @@ static void the_removed_node_learns_it(void **state)
     /* On the connection that it dialled, and on the one that it accepted. */
     until(&w, two->refusals[1] >= 2);
     assert_int_equal(two->last_refusal.code, -RD_EREMOVED);
-    assert_int_equal(two->last_refusal.index, 7);
+    assert_int_equal(two->last_refusal.removal_index, 7);
     assert_true(uuid_equal(&two->last_refusal.cluster, &one->hello.cluster));
     until(&w, !world_is_up(&w, 1, 2) && !world_is_up(&w, 2, 1));
     until(&w, two->fails[1] > 0); /* and each time it dials again */

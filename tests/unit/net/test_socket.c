@@ -55,14 +55,14 @@ static void texts(void **state)
 
     (void)state;
     assert_int_equal(inet_pton(AF_INET, "10.0.0.1", &in.sin_addr), 1);
-    socket_text((struct sockaddr *)&in, text, host);
+    socket_format_address((struct sockaddr *)&in, text, host);
     assert_string_equal(text, "10.0.0.1:7400");
     assert_string_equal(host, "10.0.0.1");
     assert_int_equal(inet_pton(AF_INET6, "fe80:1111:2222:3333:4444:5555:6666:7777", &in6.sin6_addr),
                      1);
-    socket_text((struct sockaddr *)&in6, text, NULL);
+    socket_format_address((struct sockaddr *)&in6, text, NULL);
     assert_string_equal(text, "[fe80:1111:2222:3333:4444:5555:6666:7777]:65535");
-    socket_text(&other, text, host);
+    socket_format_address(&other, text, host);
     assert_string_equal(text, "?");
     assert_string_equal(host, "?");
 }

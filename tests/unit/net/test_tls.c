@@ -78,13 +78,13 @@ static void a_slow_handshake_goes_on(void **state)
     far_start(&outbound, TLS_ACCEPTS);
     mono_ms start = mono_now_ms();
     until(&s.w, mono_now_ms() > start + NET_STALE_CONNECT_MS + 20);
-    mono_ms since = stage_link(&s)->since;
+    mono_ms since = stage_link(&s)->state_since;
     far_dial(&inbound, &s.w, 1, 2);
     assert_int_equal(far_shake(&inbound), 1);
     far_write_hello(&inbound, 2);
     far_expect(&inbound, PEER_HELLO, 1, "");
     assert_int_equal(stage_link(&s)->state, LINK_CONNECTING);
-    assert_int_equal(stage_link(&s)->since, since);
+    assert_int_equal(stage_link(&s)->state_since, since);
     assert_int_equal(far_shake(&outbound), 1);
     far_expect(&outbound, PEER_HELLO, 1, "");
     far_write_hello(&outbound, 2);
@@ -103,7 +103,7 @@ static void a_tls_record_has_to_be_complete_in_time(void **state)
 
     (void)state;
     open_secure(&w, 1);
-    w.members[0].net->conns.tls_frame_ms = 300;
+    w.members[0].net->conns.tls_frame_timeout_ms = 300;
     far_dial(&f, &w, 1, 2);
     assert_int_equal(far_shake(&f), 1);
     far_write_hello(&f, 2);
@@ -190,7 +190,7 @@ static void urgent_frames_overtake_complete_frames_only(void **state)
         send_append(&s.w, 1, 2, seq, 1, SIZE);
         world_turn(&s.w);
     }
-    assert_true(queue_bytes(&stage_link(&s)->conn->out) > SIZE);
+    assert_true(queue_bytes(&stage_link(&s)->conn->send_queue) > SIZE);
     for (uint64_t seq = 1; seq <= 3; seq++) {
         send_heartbeat(&s.w, 1, 2, 100 + seq);
         world_turn(&s.w);
@@ -226,13 +226,13 @@ static void other_certificates_replace_all_connections(void **state)
     struct tls_context *fresh = certs_context(1);
     assert_false(tls_context_equals(same, fresh));
     net_set_tls(w.members[0].net, fresh, false);
-    assert_true(conn_is_outdated(dialled) && conn_is_outdated(accepted));
+    assert_true(conn_has_old_tls_settings(dialled) && conn_has_old_tls_settings(accepted));
     assert_true(world_is_up(&w, 1, 2)); /* old connections are not closed at once */
     until(&w, w.members[0].downs[2] == 1 && w.members[1].downs[1] == 1);
     until(&w, world_is_up(&w, 1, 2) && world_is_up(&w, 2, 1));
-    assert_false(conn_is_outdated(link_find(w.members[0].net, 2)->conn));
+    assert_false(conn_has_old_tls_settings(link_find(w.members[0].net, 2)->conn));
     until(&w, inbound_find(w.members[0].net, 2) != NULL);
-    assert_false(conn_is_outdated(inbound_find(w.members[0].net, 2)->conn));
+    assert_false(conn_has_old_tls_settings(inbound_find(w.members[0].net, 2)->conn));
     tls_context_unref(same);
     tls_context_unref(fresh);
     world_done(&w);

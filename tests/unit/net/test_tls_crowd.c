@@ -54,7 +54,7 @@ static void crowd_be_patient(const struct crowd *c)
 {
     struct inbound *in;
 
-    TAILQ_FOREACH (in, &c->net->strangers, entry) {
+    TAILQ_FOREACH (in, &c->net->stranger_conns, entry) {
         conn_set_deadline(in->conn, 0, "");
     }
 }
@@ -101,8 +101,8 @@ static void a_turn_has_its_share_of_handshakes(void **state)
     (void)state;
     crowd_gather(&c);
     assert_int_equal(crowd_answered(&c), 0);
-    assert_int_equal(c.net->conns.waiting_count, CROWD);
-    TAILQ_FOREACH (in, &c.net->strangers, entry) {
+    assert_int_equal(c.net->conns.queued_handshakes, CROWD);
+    TAILQ_FOREACH (in, &c.net->stranger_conns, entry) {
         assert_false(event_pending(&in->conn->readable, EV_READ, NULL));
         assert_false(event_pending(&in->conn->writable, EV_WRITE, NULL));
     }
@@ -133,7 +133,7 @@ static void each_connection_of_a_crowd_gets_its_turn(void **state)
         crowd_be_patient(&c);
         answered = crowd_answered(&c);
         assert_true(answered - before <= CONN_SHAKES_MAX);
-        assert_true(c.net->conns.waiting_count <= NET_WAITING_MAX);
+        assert_true(c.net->conns.queued_handshakes <= NET_WAITING_MAX);
         assert_true(mono_now_ms() < end);
     }
     crowd_done(&c);
@@ -147,13 +147,13 @@ static void no_connection_is_accepted_while_many_wait(void **state)
     (void)state;
     crowd_gather(&c);
     world_turn(&c.w);
-    const struct inbound *oldest = TAILQ_FIRST(&c.net->strangers);
+    const struct inbound *oldest = TAILQ_FIRST(&c.net->stranger_conns);
     crowd_grow(&c, CROWD / 2);
-    while (c.net->conns.waiting_count >= NET_WAITING_MAX) {
-        assert_ptr_equal(TAILQ_FIRST(&c.net->strangers), oldest);
+    while (c.net->conns.queued_handshakes >= NET_WAITING_MAX) {
+        assert_ptr_equal(TAILQ_FIRST(&c.net->stranger_conns), oldest);
         world_turn(&c.w);
     }
-    until(&c.w, TAILQ_FIRST(&c.net->strangers) != oldest);
+    until(&c.w, TAILQ_FIRST(&c.net->stranger_conns) != oldest);
     crowd_done(&c);
 }
 
@@ -168,12 +168,12 @@ static void dialled_connections_go_first(void **state)
     int listener = raw_listen(&port);
     world_target_port(&c.w, 1, 2, port);
     const struct link *l = link_find(c.net, 2);
-    while (!dial_is_answered(&l->dial)) {
+    while (!dial_is_handshaking(&l->dial)) {
         assert_true(event_base_loop(c.w.base, EVLOOP_ONCE) >= 0);
     }
-    assert_int_equal(c.net->conns.waiting_count, CROWD + 1);
+    assert_int_equal(c.net->conns.queued_handshakes, CROWD + 1);
     net_turn(c.net);
-    assert_false(l->dial.addresses[0].conn->is_waiting);
+    assert_false(l->dial.addresses[0].conn->awaits_tls_step);
     int fd = raw_accept(&c.w, listener);
     char hello[6];
     assert_true(recv(fd, hello, sizeof hello, 0) == sizeof hello && hello[0] == 22);
@@ -189,17 +189,17 @@ static void waiting_connections_may_end(void **state)
 
     (void)state;
     crowd_gather(&c);
-    conn_set_deadline(TAILQ_FIRST(&c.net->strangers)->conn, 1, "too slow");
-    while (c.net->conns.waiting_count == CROWD) {
+    conn_set_deadline(TAILQ_FIRST(&c.net->stranger_conns)->conn, 1, "too slow");
+    while (c.net->conns.queued_handshakes == CROWD) {
         assert_true(event_base_loop(c.w.base, EVLOOP_ONCE) >= 0);
     }
-    inbound_close(TAILQ_FIRST(&c.net->strangers));
-    assert_int_equal(c.net->conns.waiting_count, CROWD - 2);
+    inbound_close(TAILQ_FIRST(&c.net->stranger_conns));
+    assert_int_equal(c.net->conns.queued_handshakes, CROWD - 2);
     const struct linger reset = {.l_onoff = 1};
     assert_int_equal(setsockopt(c.fds[3], SOL_SOCKET, SO_LINGER, &reset, sizeof reset), 0);
     assert_int_equal(close(c.fds[3]), 0); /* the second of those that are left */
     net_turn(c.net);
-    assert_int_equal(c.net->conns.waiting_count, CROWD - 2 - CONN_SHAKES_MAX);
+    assert_int_equal(c.net->conns.queued_handshakes, CROWD - 2 - CONN_SHAKES_MAX);
     assert_int_equal(c.net->strangers_count, CROWD - 3);
     world_close(&c.w, 1);
     c.fds[3] = dup(STDERR_FILENO);

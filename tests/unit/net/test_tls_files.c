@@ -53,13 +53,14 @@ static void valid_files(void **state)
     struct tls_context *x = certs_context(1);
     struct tls_context *again = certs_context(1);
     struct tls_context *other = certs_context(2);
-    struct tls_times times = tls_context_times(x);
+    struct tls_validity_times times = tls_context_validity_times(x);
     int64_t now = (int64_t)(mono_wall_ms() / 1000);
 
     (void)state;
-    assert_true(times.cert_from <= now && times.cert_from > now - 3600);
-    assert_true(times.cert_until > now + 89 * 86400 && times.cert_until < now + 91 * 86400);
-    assert_true(times.ca_until > now + 3649LL * 86400 - 3600);
+    assert_true(times.cert_valid_from <= now && times.cert_valid_from > now - 3600);
+    assert_true(times.cert_expires_at > now + 89 * 86400 &&
+                times.cert_expires_at < now + 91 * 86400);
+    assert_true(times.first_ca_expires_at > now + 3649LL * 86400 - 3600);
     assert_true(tls_context_equals(x, again));
     assert_false(tls_context_equals(x, other));
     tls_context_unref(x);
@@ -114,7 +115,7 @@ static void certificates_that_do_not_fit(void **state)
 /* Two files are wrong: the message names the one to change first. */
 static void the_earliest_expiry_counts(void **state)
 {
-    struct tls_times times;
+    struct tls_validity_times times;
     struct tls_context *x;
     int64_t now = (int64_t)(mono_wall_ms() / 1000);
 
@@ -122,13 +123,13 @@ static void the_earliest_expiry_counts(void **state)
     run("cp ca.crt ca-kept; openssl req -x509 -newkey rsa:2048 -nodes -keyout o.key -subj /CN=o "
         "-days 5 -out o.crt; cat ca-kept o.crt >ca.crt");
     x = certs_context(1);
-    times = tls_context_times(x);
-    assert_true(times.ca_until > now && times.ca_until < now + 6 * 86400);
+    times = tls_context_validity_times(x);
+    assert_true(times.first_ca_expires_at > now && times.first_ca_expires_at < now + 6 * 86400);
     tls_context_unref(x);
     run("cp ca-kept ca.crt");
     certs_make("--ids 3 --days -1");
     x = certs_context(3); /* an expired certificate can be loaded; the log warns about it */
-    assert_true(tls_context_times(x).cert_until < now);
+    assert_true(tls_context_validity_times(x).cert_expires_at < now);
     tls_context_unref(x);
 }
 
@@ -139,13 +140,13 @@ static void names(void **state)
     char longest[65];
 
     (void)state;
-    tls_name_prefix("a B-z_9.~", prefix);
+    tls_cluster_uri_prefix("a B-z_9.~", prefix);
     assert_string_equal(prefix, "raftd://a%20B-z_9.~/");
-    tls_name_prefix("\xc3\xbc/%", prefix);
+    tls_cluster_uri_prefix("\xc3\xbc/%", prefix);
     assert_string_equal(prefix, "raftd://%C3%BC%2F%25/");
     memset(longest, ' ', 64);
     longest[64] = 0;
-    tls_name_prefix(longest, prefix);
+    tls_cluster_uri_prefix(longest, prefix);
     assert_int_equal(strlen(prefix), 8 + 3 * 64 + 1);
 
     static const char *const others[] = {"raftd://c/12", "raftd://c/01", "raftd://c/1/",
@@ -174,7 +175,7 @@ static void name_of(const char *san, const char *expected)
         assert_int_equal(X509_add_ext(cert, extension, -1), 1);
         X509_EXTENSION_free(extension);
     }
-    tls_name_of(cert, uri);
+    tls_get_cert_uri(cert, uri);
     assert_string_equal(uri, expected);
     X509_free(cert);
 }

@@ -73,7 +73,7 @@ static int rig_close(void **state)
 static void turn(struct rig *r)
 {
     world_turn(&r->w);
-    tunnels_turn(r->ts);
+    tunnels_step_handshakes(r->ts);
 }
 
 static struct tunnels_stats stats(const struct rig *r)
@@ -193,9 +193,9 @@ static void expect_echo(struct end *e)
 
     assert_int_equal(SSL_write(e->tls, "ping", 4), 4);
     assert_int_equal(server_read(e, text, 3), 3);
-    assert_true(tunnel_has_pending(e->tunnel));
+    assert_true(tunnel_has_pending_input(e->tunnel));
     assert_int_equal(server_read(e, text, sizeof text), 1);
-    assert_false(tunnel_has_pending(e->tunnel));
+    assert_false(tunnel_has_pending_input(e->tunnel));
     server_send(e, "pong");
     soon(e->r, result(e, SSL_peek(e->tls, text, sizeof text)) == 4);
     assert_int_equal(SSL_read(e->tls, text, sizeof text), 4);
@@ -224,7 +224,7 @@ static void carries_both_ways(void **state)
         expect_echo(&e);
     }
     end_close(&e);
-    soon(e.r, stats(e.r).open + stats(e.r).leaving == 0);
+    soon(e.r, stats(e.r).open + stats(e.r).lingering_count == 0);
     assert_int_equal(stats(e.r).refused, 0);
 }
 
@@ -325,7 +325,7 @@ static void a_client_that_has_closed_its_side_is_answered(void **state)
     /* The stream was ended properly, not truncated. */
     assert_true(SSL_get_shutdown(e.tls) & SSL_RECEIVED_SHUTDOWN);
     end_close(&e);
-    soon(e.r, stats(e.r).leaving == 0);
+    soon(e.r, stats(e.r).lingering_count == 0);
 }
 
 /* The server's last data arrives, although the client had sent only a part of a record. */
@@ -344,9 +344,9 @@ static void the_end_of_the_server_is_noticed(void **state)
         ERR_clear_error();
     }
     soon(e.r, result(&e, SSL_peek(e.tls, text, sizeof text)) == 4);
-    assert_int_equal(stats(e.r).leaving, 1);
+    assert_int_equal(stats(e.r).lingering_count, 1);
     end_close(&e);
-    soon(e.r, stats(e.r).leaving == 0);
+    soon(e.r, stats(e.r).lingering_count == 0);
 }
 
 static void a_reset_is_an_end(void **state)
@@ -362,7 +362,7 @@ static void a_reset_is_an_end(void **state)
         assert_int_equal(close(e.fd), 0);
         e.fd = -1;
         expect_end(&e);
-        assert_int_equal(stats(r).open + stats(r).leaving, 0);
+        assert_int_equal(stats(r).open + stats(r).lingering_count, 0);
         end_close(&e);
     }
     assert_int_equal(stats(r).refused, 0);
@@ -375,7 +375,7 @@ static void a_server_that_gives_up(void **state)
     turn(e.r);
     server_close(&e);
     soon(e.r, has_ended(e.fd));
-    assert_int_equal(stats(e.r).open + stats(e.r).leaving, 0);
+    assert_int_equal(stats(e.r).open + stats(e.r).lingering_count, 0);
     end_close(&e);
 }
 
@@ -391,13 +391,13 @@ static void the_number_of_leaving_tunnels_is_limited(void **state)
     }
     for (int i = 0; i < TUNNELS_LEAVING_MAX + MORE; i++) {
         server_close(&ends[i]);
-        assert_true(stats(r).leaving <= TUNNELS_LEAVING_MAX);
+        assert_true(stats(r).lingering_count <= TUNNELS_LEAVING_MAX);
     }
-    assert_int_equal(stats(r).leaving, TUNNELS_LEAVING_MAX);
+    assert_int_equal(stats(r).lingering_count, TUNNELS_LEAVING_MAX);
     for (int i = 0; i < TUNNELS_LEAVING_MAX + MORE; i++) {
         end_close(&ends[i]);
     }
-    soon(r, stats(r).leaving == 0);
+    soon(r, stats(r).lingering_count == 0);
 }
 
 /* ---- Handshakes ---- */
@@ -417,7 +417,7 @@ static void a_turn_has_its_share_of_handshakes(void **state)
     assert_true(event_base_loop(r->w.base, EVLOOP_NONBLOCK) >= 0);
     for (int turns = 1; turns <= CROWD / TUNNEL_SHAKES_MAX; turns++) {
         assert_true(tunnels_has_work(r->ts));
-        tunnels_turn(r->ts);
+        tunnels_step_handshakes(r->ts);
         int answered = 0;
         for (int i = 0; i < CROWD; i++) {
             answered += recv(ends[i].fd, &byte, 1, MSG_PEEK) == 1;

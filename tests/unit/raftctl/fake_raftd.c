@@ -9,8 +9,8 @@
  * refused with that code, vanish closes the connection without an answer, silent gets no answer,
  * chatty is put with a reply that more follow, late gets its answer ("too late") when the next
  * request comes, exit ends the process. Modes refusing and cut-off: permission_denied, no_quorum to
- * everything. Mode doubtful: a put is done, and answered with unknown_outcome. Mode starting: a lock
- * moves to node 2, whose program never becomes ready. Mode old: it runs an unsupported
+ * everything. Mode doubtful: a put is done, and answered with unknown_outcome. Mode starting: a
+ * lock moves to node 2, whose program never becomes ready. Mode old: it runs an unsupported
  * release. Mode old-member: node 3 does, and is connected. Mode degraded: node 3 did, and is down.
  *
  * `hold` gets its claims in the modes of `holds`, and after some of them what the mode is about.
@@ -332,11 +332,11 @@ static void put(struct conn *c, const struct admin_request *r)
     if (key_is(r, "chatty")) {
         answer(c, r, true, "{\"progress\":{\"step\":\"thinking\"}}");
     }
-    if (r->if_revision_set && r->if_revision != (i < fake.pairs_count ? p->modified : 0)) {
+    if (r->has_if_revision && r->if_revision != (i < fake.pairs_count ? p->modified : 0)) {
         refuse(c, r, -RD_ECONFLICT, 1, "the key is at another revision");
         return;
     }
-    if (r->fence_set && r->fence != 7) {
+    if (r->has_fence && r->fence != 7) {
         refuse(c, r, -RD_ESTALE_FENCE, 1, "the term is 7");
         return;
     }
@@ -361,8 +361,8 @@ static void put(struct conn *c, const struct admin_request *r)
 static void put_pair(struct jw *j, const struct pair *p)
 {
     jw_object(j, NULL);
-    jw_bytes(j, "key", p->key->data, p->key->size);
-    jw_bytes(j, "value", p->value->data, p->value->size);
+    jw_str_or_base64(j, "key", p->key->data, p->key->size);
+    jw_str_or_base64(j, "value", p->value->data, p->value->size);
     jw_u64(j, "create_revision", p->created);
     jw_u64(j, "mod_revision", p->modified);
     jw_u64(j, "version", p->version);
@@ -427,7 +427,7 @@ static void list(struct conn *c, const struct admin_request *r)
             buf_put_str(&out, "]}");
             answer(c, r, true, buf_str(&out));
             out.size = 0;
-            j.comma = false;
+            j.needs_comma = false;
             buf_printf(&out, "{\"revision\":%" PRIu64 ",\"kvs\":[", fake.revision);
         }
     }
@@ -479,9 +479,9 @@ static void change_result(struct conn *c, const struct admin_request *r)
         jw_u64(&j, "to", r->member_id ? r->member_id : 2);
         buf_put_str(&out,
                     r->no_wait ? ",\"term\":null,\"gap_ms\":null" : ",\"term\":8,\"gap_ms\":4");
-    } else if (r->replaces) {
+    } else if (r->replaced_member_id) {
         jw_u64(&j, "added", r->member_id);
-        jw_u64(&j, "removed", r->replaces);
+        jw_u64(&j, "removed", r->replaced_member_id);
         jw_u64(&j, "index", 20);
     } else {
         jw_u64(&j, "id", r->member_id);
@@ -661,9 +661,9 @@ static void conn_parse(struct conn *c)
         rd_assert(admin_request_decode(&frame, &r) == 0);
         handle(c, &r);
         admin_request_done(&r);
-        done += frame.total;
+        done += frame.total_size;
     }
-    buf_drop(&c->in, done);
+    buf_drop_front(&c->in, done);
 }
 
 static void conn_read(struct conn *c)

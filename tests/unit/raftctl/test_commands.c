@@ -402,12 +402,12 @@ static void standard_output_on_a_full_disk(void **state)
     assert_true(full >= 0 && saved >= 0);
     (void)fflush(stdout);
     (void)dup2(full, STDOUT_FILENO);
-    int code = ctl_write(&text, &e);
+    int code = ctl_write_stdout(&text, &e);
     (void)dup2(saved, STDOUT_FILENO);
     (void)close(saved);
     (void)close(full);
     assert_int_equal(code, -ENOSPC);
-    assert_int_equal(err_exit_ctl(code), 1);
+    assert_int_equal(err_raftctl_exit_status(code), 1);
     assert_non_null(strstr(e.message, "cannot write the result to standard output: "));
     buf_done(&text);
 }

@@ -227,15 +227,15 @@ static void status_survives_nonsense(void **state)
         render_members(&(struct command_result){&quiet, &none, value}, &out);
         render_leader(&(struct command_result){&quiet, &none, value}, &out);
         render_list(&(struct command_result){&quiet, &none, value}, &out);
-        render_member(&(struct command_result){&quiet, &none, value}, &out);
-        render_removed(&(struct command_result){&quiet, &none, value}, &out);
-        render_replaced(&(struct command_result){&quiet, &none, value}, &out);
+        render_member_role(&(struct command_result){&quiet, &none, value}, &out);
+        render_removed_member(&(struct command_result){&quiet, &none, value}, &out);
+        render_replaced_member(&(struct command_result){&quiet, &none, value}, &out);
         render_handover(&(struct command_result){&quiet, &none, value}, &out);
-        render_watch(value, &out);
+        render_watch_line(value, &out);
         state_put_summary(value, &out);
         json_decref(value);
     }
-    render_watch(NULL, &out);
+    render_watch_line(NULL, &out);
     assert_non_null(strstr(buf_str(&out), "no leader"));
     buf_done(&out);
 }
@@ -283,7 +283,7 @@ static void watch_says_states_as_words(void **state)
     json_t *value = parse("{\"state\":\"handing_over\",\"term\":3,\"leader\":null}");
 
     (void)state;
-    render_watch(value, &out);
+    render_watch_line(value, &out);
     assert_string_equal(buf_str(&out), "term 3  no leader  this node: handing over\n");
     json_decref(value);
     buf_done(&out);
@@ -292,16 +292,16 @@ static void watch_says_states_as_words(void **state)
 static void changes(void **state)
 {
     (void)state;
-    expect(render_member, "{\"id\":4,\"role\":\"voter\",\"index\":12}",
+    expect(render_member_role, "{\"id\":4,\"role\":\"voter\",\"index\":12}",
            "node 4 is a voter (index 12)\n");
-    expect(render_member, "{\"id\":4,\"role\":null}", "node 4 is a member\n");
-    expect(render_member, "{\"id\":4,\"role\":\"\\u001b[2J\"}", "node 4 is a ?[2J\n");
-    expect(render_member, "{}", "node - is a member\n");
-    expect(render_removed, "{\"id\":3,\"index\":15}", "node 3 removed (index 15)\n");
-    expect(render_removed, "{\"id\":3}", "node 3 removed\n");
-    expect(render_replaced, "{\"added\":5,\"removed\":3,\"index\":20}",
+    expect(render_member_role, "{\"id\":4,\"role\":null}", "node 4 is a member\n");
+    expect(render_member_role, "{\"id\":4,\"role\":\"\\u001b[2J\"}", "node 4 is a ?[2J\n");
+    expect(render_member_role, "{}", "node - is a member\n");
+    expect(render_removed_member, "{\"id\":3,\"index\":15}", "node 3 removed (index 15)\n");
+    expect(render_removed_member, "{\"id\":3}", "node 3 removed\n");
+    expect(render_replaced_member, "{\"added\":5,\"removed\":3,\"index\":20}",
            "node 5 replaces node 3 (index 20)\n");
-    expect(render_replaced, "{}", "node - replaces node -\n");
+    expect(render_replaced_member, "{}", "node - replaces node -\n");
     expect(render_handover, "{\"from\":1,\"to\":2,\"term\":8,\"gap_ms\":4}",
            "node 1 handed over to node 2, term 8, writes waited 4ms\n");
     expect(render_handover, "{\"from\":1,\"to\":2,\"term\":8,\"gap_ms\":1250}",
@@ -363,7 +363,7 @@ static void values_come_out_as_they_went_in(void **state)
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct buf out = BUF_INIT;
         json_t *value = json_loads(cases[i][0], JSON_ALLOW_NUL, NULL);
-        assert_true(answer_bytes(value, "value", &out));
+        assert_true(answer_put_bytes(value, "value", &out));
         assert_int_equal(out.size, cases[i][2][0] - '0');
         if (out.size) {
             assert_memory_equal(out.data, cases[i][1], out.size);
@@ -382,17 +382,17 @@ static void invalid_bytes(void **state)
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct buf out = BUF_INIT;
         json_t *value = parse(cases[i]);
-        assert_false(answer_bytes(value, "value", &out));
+        assert_false(answer_put_bytes(value, "value", &out));
         assert_int_equal(out.size, 0);
         json_decref(value);
         buf_done(&out);
     }
 }
 
-static bool met(enum wait_for what, const char *json)
+static bool met(enum wait_condition what, const char *json)
 {
     json_t *value = parse(json);
-    bool result = wait_is_met(what, value);
+    bool result = wait_condition_is_met(what, value);
 
     json_decref(value);
     return result;
@@ -423,7 +423,7 @@ static void wait_conditions(void **state)
 static uint64_t target(const char *json)
 {
     json_t *value = parse(json);
-    uint64_t result = wait_target_index(value);
+    uint64_t result = wait_catch_up_index(value);
 
     json_decref(value);
     return result;

@@ -283,7 +283,7 @@ const char *process_reply(struct process *p)
     }
     assert_int_equal(admin_reply_decode(&frame, &reply), 0);
     const char *text = reply_text(p, &reply);
-    buf_drop(&p->in, frame.total);
+    buf_drop_front(&p->in, frame.total_size);
     admin_reply_done(&reply);
     return text;
 }

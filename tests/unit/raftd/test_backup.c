@@ -44,7 +44,7 @@ bool admin_answer_more(struct admin_call *call, const void *json, size_t json_si
     return true;
 }
 
-size_t admin_call_unsent(const struct admin_call *call)
+size_t admin_call_unsent_bytes(const struct admin_call *call)
 {
     (void)call;
     return 0;
@@ -53,7 +53,7 @@ size_t admin_call_unsent(const struct admin_call *call)
 uint64_t commands_slot_open(struct server *s, commands_answer_fn *answer, struct admin_call *call)
 {
     (void)s;
-    fake.slot = (struct command_slot){.answer = answer, .call = call};
+    fake.slot = (struct command_slot){.answer_fn = answer, .admin_call = call};
     return 1;
 }
 
@@ -68,12 +68,12 @@ void commands_slot_close(struct server *s, struct command_slot *slot)
 {
     mem_free(slot->backup);
     *slot = (struct command_slot){0};
-    s->backups--;
+    s->open_backup_count--;
 }
 
 void commands_reply_error(struct server *s, struct command_slot *slot, int code, const char *why)
 {
-    admin_answer(slot->call, code, 0, why, NULL, 0);
+    admin_answer(slot->admin_call, code, 0, why, NULL, 0);
     commands_slot_close(s, slot);
 }
 
@@ -92,13 +92,13 @@ void node_read(struct node *n, uint64_t token, mono_ms deadline)
     (void)deadline;
 }
 
-raft_index node_checkpointed_to(const struct node *n)
+raft_index node_checkpoint_index(const struct node *n)
 {
     (void)n;
     return fake.checkpointed;
 }
 
-bool node_has_keys(const struct node *n)
+bool node_keys_are_loaded(const struct node *n)
 {
     (void)n;
     return true;
@@ -110,17 +110,17 @@ const struct state *node_state(const struct node *n)
     return NULL;
 }
 
-uint64_t state_index(const struct state *s)
+uint64_t state_applied_index(const struct state *s)
 {
     (void)s;
     return fake.applied;
 }
 
-void node_public_get(const struct node *n, mono_ms now, struct node_public *out)
+void node_status_get(const struct node *n, mono_ms now, struct node_status *out)
 {
     (void)n;
     (void)now;
-    *out = (struct node_public){.leader = fake.leader};
+    *out = (struct node_status){.leader = fake.leader};
 }
 
 bool node_is_unwritable(const struct node *n, mono_ms now)
@@ -187,13 +187,13 @@ int server_snapshot_read(void *server, void *snapshot, size_t bytes_max, struct 
     return 0;
 }
 
-void node_snapshot_head(const struct state_position *position, struct stream_head *out)
+void node_fill_snapshot_header(const struct state_position *position, struct stream_head *out)
 {
     (void)position;
     *out = (struct stream_head){0};
 }
 
-void stream_put_origin(struct buf *out, const struct stream_origin *origin)
+void stream_put_backup_origin(struct buf *out, const struct backup_origin *origin)
 {
     (void)out;
     (void)origin;
@@ -230,7 +230,7 @@ static void ask(struct server *s)
     struct admin_request request = {.timeout_ms = 1000};
 
     memset(&fake, 0, sizeof fake);
-    *s = (struct server){.config = &config, .slots = &fake.slot, .slots_count = 1};
+    *s = (struct server){.config = &config, .command_slots = &fake.slot, .slots_count = 1};
     commands_backup_table[0].run(s, NULL, &request);
 }
 
@@ -241,8 +241,8 @@ static void read_ends(struct server *s, raft_index index)
 
     fake.applied = index;
     fake.slot.node_answer = &success;
-    fake.slot.answer(s, &fake.slot);
-    assert_int_equal(s->checkpoint_wanted, index);
+    fake.slot.answer_fn(s, &fake.slot);
+    assert_int_equal(s->wanted_checkpoint_index, index);
 }
 
 static void done(struct server *s)
@@ -250,7 +250,7 @@ static void done(struct server *s)
     if (fake.slot.backup) {
         commands_slot_close(s, &fake.slot);
     }
-    buf_done(&s->json);
+    buf_done(&s->reply_json);
 }
 
 static void it_begins_when_the_state_is_checkpointed(void **state)
@@ -282,7 +282,7 @@ static void it_fails_with_the_checkpoint_that_it_waits_for(void **state)
     commands_backups_turn(&s);
     assert_true(fake.is_answered);
     assert_int_equal(fake.code, -RD_ENO_SPACE);
-    assert_int_equal(s.backups, 0);
+    assert_int_equal(s.open_backup_count, 0);
     done(&s);
 }
 
@@ -339,7 +339,7 @@ static void with_lost_files_and_no_confirmation_it_is_only_the_last_resort(void 
         fake.leader = leader;
         fake.applied = 10;
         fake.slot.node_answer = &failure;
-        fake.slot.answer(&s, &fake.slot);
+        fake.slot.answer_fn(&s, &fake.slot);
         for (int turn = 0; turn < 3; turn++) {
             commands_backups_turn(&s);
         }

@@ -29,10 +29,10 @@ static int setup(void **state)
                                                    .heartbeat_ms = 1,
                                                    .append_entries_max = 1,
                                                    .inflight_msgs_max = 1},
-                                          .apply_max = 1},
+                                          .apply_entries_max = 1},
                     NULL, NULL);
     s = node->state;
-    lock_history_catch_up(node->locks, s, 0);
+    lock_history_catch_up(node->lock_history, s, 0);
     return 0;
 }
 
@@ -46,16 +46,16 @@ static int teardown(void **state)
 
 static void apply(struct state_op op)
 {
-    struct blob *txn = state_txn_of(NULL, &op);
+    struct blob *txn = state_txn_encode_single(NULL, &op);
     const struct state_command command = {
-        .time_ms = 5, .quota = 1 << 30, .txn = txn->data, .txn_size = txn->size};
+        .time_ms = 5, .quota_bytes = 1 << 30, .txn = txn->data, .txn_size = txn->size};
     struct buf entry = BUF_INIT;
     struct state_result result;
 
     state_command_encode(&command, &entry);
-    state_apply(s, state_index(s) + 1, 1, entry.data, entry.size, &result, NULL, NULL);
+    state_apply(s, state_applied_index(s) + 1, 1, entry.data, entry.size, &result, NULL, NULL);
     assert_int_equal(result.code, 0);
-    lock_history_applied(node->locks, s, &command, 6);
+    lock_history_on_entry(node->lock_history, s, &command, 6);
     buf_done(&entry);
     blob_unref(txn);
 }
@@ -69,7 +69,7 @@ static void put(const char *name, uint64_t lease, const char *value)
     if (key.data[key.size - 1] == '/') {
         buf_printf(&key, "%llx", (unsigned long long)lease);
     }
-    if (lease && !state_lease(s, lease)) {
+    if (lease && !state_find_lease(s, lease)) {
         apply((struct state_op){.type = STATE_OP_GRANT, .lease = lease, .ttl_s = 9});
     }
     apply((struct state_op){.type = STATE_OP_PUT,
@@ -87,7 +87,7 @@ static void put_note(const char *name, uint64_t lease, uint32_t flags, const cha
     struct buf memory = BUF_INIT;
     struct state_txn txn;
 
-    if (!state_lease(s, lease)) {
+    if (!state_find_lease(s, lease)) {
         apply((struct state_op){.type = STATE_OP_GRANT, .lease = lease, .ttl_s = 9});
     }
     state_txn_init(&txn);
@@ -96,9 +96,9 @@ static void put_note(const char *name, uint64_t lease, uint32_t flags, const cha
                                               .flags = flags,
                                               .member = (uint32_t)lease,
                                               .public_why = cursor_over(why, strcspn(why, ",")),
-                                              .name = cursor_over(name, strlen(name)),
-                                              .why = cursor_over(why, strlen(why)),
-                                              .units = cursor_over(units, strlen(units))},
+                                              .lock_name = cursor_over(name, strlen(name)),
+                                              .why_not_working = cursor_over(why, strlen(why)),
+                                              .unit_names = cursor_over(units, strlen(units))},
                       &memory, &txn);
     apply(txn.ops[0]);
     buf_done(&memory);
@@ -108,9 +108,9 @@ static void put_note(const char *name, uint64_t lease, uint32_t flags, const cha
 static const char *lock_list(enum lock_list_access access)
 {
     json.size = 0;
-    assert_true(lock_list_put(&json, &(struct lock_view){node, access, 5, 0, &no_leaders, true}) <=
-                LOCK_LIST_STEPS_MAX + LOCK_LIST_KEYS_MAX + 2 * LOCK_LIST_ROWS_MAX +
-                    LOCK_HISTORY_NAMES);
+    assert_true(
+        lock_list_put(&json, &(struct lock_list_context){node, access, 5, 0, &no_leaders, true}) <=
+        LOCK_LIST_STEPS_MAX + LOCK_LIST_KEYS_MAX + 2 * LOCK_LIST_ROWS_MAX + LOCK_HISTORY_NAMES);
     for (size_t i = 0; i < json.size; i++) {
         json.data[i] = json.data[i] == '"' ? '\'' : json.data[i];
     }
@@ -234,11 +234,13 @@ static void test_pages_continue_at_the_next_name(void **state)
     }
     assert_null(strstr(lock_list(LOCK_LIST_LOCKS), "next"));
     struct jw j = jw_begin(&json);
-    lock_list_put_page(&j, &(struct lock_view){node, LOCK_LIST_LOCKS, 5, 0, &no_leaders, true},
+    lock_list_put_page(&j,
+                       &(struct lock_list_context){node, LOCK_LIST_LOCKS, 5, 0, &no_leaders, true},
                        cursor_over(NULL, 0));
     assert_non_null(strstr(buf_str(&json), "\"next\":\"100\""));
     json.size = 0;
-    lock_list_put_page(&j, &(struct lock_view){node, LOCK_LIST_LOCKS, 5, 0, &no_leaders, true},
+    lock_list_put_page(&j,
+                       &(struct lock_list_context){node, LOCK_LIST_LOCKS, 5, 0, &no_leaders, true},
                        cursor_over("100", 3));
     assert_non_null(strstr(buf_str(&json), "[{\"name\":\"100\""));
     assert_null(strstr(buf_str(&json), "next"));
@@ -250,7 +252,8 @@ static void test_a_page_also_has_the_time_by_this_node(void **state)
     put("m/", 1, "v");
     assert_null(strstr(lock_list(LOCK_LIST_LOCKS), "seen_ms"));
     struct jw j = jw_begin(&json);
-    lock_list_put_page(&j, &(struct lock_view){node, LOCK_LIST_LOCKS, 5, 0, &no_leaders, true},
+    lock_list_put_page(&j,
+                       &(struct lock_list_context){node, LOCK_LIST_LOCKS, 5, 0, &no_leaders, true},
                        cursor_over(NULL, 0));
     assert_non_null(strstr(buf_str(&json), "\"since_ms\":5,\"seen_ms\":6"));
 }
@@ -349,7 +352,7 @@ static void test_many_notes(void **state)
     assert_true(json.size < LOCK_LIST_BYTES_MAX);
     struct lock_hosts hosts;
     lock_hosts_read(node, 0, cursor_over("0", 1), &hosts);
-    assert_int_equal(hosts.steps, LOCK_HOSTS_MAX);
+    assert_int_equal(hosts.scan_cost, LOCK_HOSTS_MAX);
     assert_int_equal(hosts.unready_count, LOCK_UNREADY_MAX);
 }
 

@@ -20,7 +20,7 @@ static uint32_t answers[2]; /* for each slot */
 
 /* ---- Fakes ---- */
 
-void shared_read_wait(struct shared_read *c, shared_read_cb *cb, void *client)
+void shared_read_add_waiter(struct shared_read *c, shared_read_cb *cb, void *client)
 {
     (void)c;
     (void)client;
@@ -30,13 +30,13 @@ void shared_read_wait(struct shared_read *c, shared_read_cb *cb, void *client)
 
 uint64_t commands_slot_open(struct server *s, commands_answer_fn *answer, struct admin_call *call)
 {
-    slots[s->slots_count] = (struct command_slot){.answer = answer, .call = call};
+    slots[s->slots_count] = (struct command_slot){.answer_fn = answer, .admin_call = call};
     return s->slots_count++;
 }
 
 struct command_slot *commands_slot_find(const struct server *s, uint64_t token)
 {
-    return &s->slots[token];
+    return &s->command_slots[token];
 }
 
 bool admin_answer_more(struct admin_call *call, const void *json, size_t json_size)
@@ -53,7 +53,7 @@ const struct state *node_state(const struct node *n)
 {
     return NULL;
 }
-uint64_t state_index(const struct state *s)
+uint64_t state_applied_index(const struct state *s)
 {
     return applied;
 }
@@ -65,27 +65,28 @@ uint64_t lock_holder_hash(const struct state_kv *kv)
 {
     return kv->lease;
 }
-struct lock_flags lock_flags_of(const struct state *state, struct cursor name, uint64_t lease)
+struct lock_candidate_state lock_read_flags(const struct state *state, struct cursor name,
+                                            uint64_t lease)
 {
-    return (struct lock_flags){.member = 1};
+    return (struct lock_candidate_state){.member = 1};
 }
 void show_lock_state(const struct server *s, const struct blob *name, const char *why_unconfirmed,
                      struct buf *out)
 {
 }
-void commands_text_reset(struct buf *text)
+void commands_reset_buffer(struct buf *text)
 {
 }
 void commands_reply(struct server *s, struct command_slot *slot, const struct buf *json)
 {
 }
-const char *native_check_name(const struct admin_request *r)
+const char *native_check_lock_name(const struct admin_request *r)
 {
     return NULL;
 }
-const void *admin_call_detail(const struct admin_call *call)
+const void *admin_call_handler_data(const struct admin_call *call)
 {
-    return commands_lock_state_table[1].detail;
+    return commands_lock_state_table[1].handler_data;
 }
 bool admin_call_has_permission(const struct admin_call *call, enum admin_permission permission)
 {
@@ -125,7 +126,7 @@ static void end_read(const char *doubt, uint32_t first, uint32_t second)
 static void test_reads_and_answers(void **state)
 {
     (void)state;
-    server = (struct server){.config = &config, .slots = slots, .now = 1000};
+    server = (struct server){.config = &config, .command_slots = slots, .now = 1000};
     assert_false(turn_reads());
     watch();
     assert_true(turn_reads());
@@ -145,8 +146,8 @@ static void test_reads_and_answers(void **state)
         end_read("cut off", 3, 3);
         assert_false(turn_reads());
     }
-    blob_unref(slots[0].lock.name);
-    blob_unref(slots[1].lock.name);
+    blob_unref(slots[0].lock_request.name);
+    blob_unref(slots[1].lock_request.name);
 }
 
 int main(void)

@@ -14,27 +14,29 @@ static void fill(struct metrics_view *view)
 {
     struct report_status *status = &view->status;
 
-    *view = (struct metrics_view){.started_s = 1.5};
+    *view = (struct metrics_view){.process_start_time_s = 1.5};
     *status = (struct report_status){.id = 1,
-                                     .public = {.state = NODE_LEADER,
-                                                .is_leader = true,
-                                                .leader = 1,
-                                                .term = 7,
-                                                .fence = 7,
-                                                .lease_remaining_ms = 390},
+                                     .node_state = {.state = NODE_LEADER,
+                                                    .is_leader = true,
+                                                    .leader = 1,
+                                                    .term = 7,
+                                                    .fence = 7,
+                                                    .lease_remaining_ms = 390},
                                      .disk_state = "low",
                                      .free_bytes = REPORT_UNKNOWN,
                                      .log_commit_p99_us = 410,
                                      .state_used_bytes = 90,
                                      .state_max_bytes = 2097152,
-                                     .commit = UINT64_MAX - 1};
-    status->health.result = (struct health){.status = HEALTH_DEGRADED, .tolerates = 1};
-    status->health.age_ms = 120;
+                                     .commit_index = UINT64_MAX - 1};
+    status->health.result = (struct health){.status = HEALTH_DEGRADED, .tolerated_failures = 1};
+    status->health.leader_report_age_ms = 120;
     status->members.count = 2;
-    status->members.rows[0] =
-        (struct report_member){.id = 1, .match_index = 40, .contact_ms = 0, .answers = REPORT_YES};
-    status->members.rows[1] = (struct report_member){
-        .id = 2, .match_index = REPORT_UNKNOWN, .lag = REPORT_UNKNOWN, .contact_ms = 1500};
+    status->members.rows[0] = (struct report_member){
+        .id = 1, .match_index = 40, .last_contact_age_ms = 0, .is_responding = REPORT_YES};
+    status->members.rows[1] = (struct report_member){.id = 2,
+                                                     .match_index = REPORT_UNKNOWN,
+                                                     .lag_entries = REPORT_UNKNOWN,
+                                                     .last_contact_age_ms = 1500};
 }
 
 static void assert_line(struct buf *out, const char *line)
@@ -52,8 +54,8 @@ static void test_base_units_and_labels(void **state)
     (void)state;
     fill(&view);
     view.writes.answered = 3;
-    view.status.tls =
-        (struct report_tls){.is_on = true, .cert_until_s = 1798761600, .ca_until_s = 2000000000};
+    view.status.tls = (struct report_tls){
+        .is_on = true, .cert_expires_at_s = 1798761600, .ca_expires_at_s = 2000000000};
     metrics_put(&out, &view);
     assert_line(&out, "\nraftd_tls_certificate_expiry_timestamp_seconds 1798761600\n");
     assert_line(&out, "\nraftd_tls_ca_expiry_timestamp_seconds 2000000000\n");
@@ -85,7 +87,7 @@ static void test_what_is_not_known_has_no_sample(void **state)
 
     (void)state;
     fill(&view);
-    view.status.public.leader = 0;
+    view.status.node_state.leader = 0;
     metrics_put(&out, &view);
     assert_line(&out, "# TYPE raftd_disk_free_bytes gauge\n# HELP raftd_disk_reserve_bytes");
     assert_null(strstr(buf_str(&out), "raftd_member_match_index{id=\"2\"}"));

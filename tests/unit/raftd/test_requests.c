@@ -19,30 +19,38 @@ struct refused {
 };
 
 static const struct refused refused[] = {
-    {request_check_add, {.address = "a:1"}, "member_id: the id of a node is required"},
-    {request_check_add, {.member_id = 4}, "address: the address that the other members dial"},
-    {request_check_add, {.member_id = 4, .address = "10.0.0.4"}, "HOST:PORT as in 10.0.0.4:7400"},
-    {request_check_add, {.member_id = 4, .address = "10.0.0.4:0"}, "HOST:PORT"},
-    {request_check_add, {.member_id = 4, .address = "10.0.0.4:65536"}, "HOST:PORT"},
-    {request_check_add, {.member_id = 4, .address = "a b:1"}, "HOST:PORT"},
-    {request_check_add, {.member_id = 4, .address = "0.0.0.0:7400"}, "[::] are only for listening"},
-    {request_check_add, {.member_id = 4, .address = "[::]:7400"}, "are only for listening"},
-    {request_check_add, {.member_id = 4, .address = "[0:0::0]:7400"}, "are only for listening"},
+    {request_check_add_server, {.address = "a:1"}, "member_id: the id of a node is required"},
+    {request_check_add_server,
+     {.member_id = 4},
+     "address: the address that the other members dial"},
+    {request_check_add_server,
+     {.member_id = 4, .address = "10.0.0.4"},
+     "HOST:PORT as in 10.0.0.4:7400"},
+    {request_check_add_server, {.member_id = 4, .address = "10.0.0.4:0"}, "HOST:PORT"},
+    {request_check_add_server, {.member_id = 4, .address = "10.0.0.4:65536"}, "HOST:PORT"},
+    {request_check_add_server, {.member_id = 4, .address = "a b:1"}, "HOST:PORT"},
+    {request_check_add_server,
+     {.member_id = 4, .address = "0.0.0.0:7400"},
+     "[::] are only for listening"},
+    {request_check_add_server, {.member_id = 4, .address = "[::]:7400"}, "are only for listening"},
+    {request_check_add_server,
+     {.member_id = 4, .address = "[0:0::0]:7400"},
+     "are only for listening"},
     {request_check_member, {.force = true}, "member_id"},
     {request_check_member, {.force = true}, "member_id"},
     {request_check_member, {.force = true}, "member_id"},
-    {request_check_moved, {.member_id = 5}, "address"},
-    {request_check_moved, {.address = "a:1"}, "member_id"},
+    {request_check_set_address, {.member_id = 5}, "address"},
+    {request_check_set_address, {.address = "a:1"}, "member_id"},
     {request_check_replace,
      {.member_id = 5, .address = "a:1"},
      "replaces: the id of the member that"},
-    {request_check_replace, {.replaces = 3, .address = "a:1"}, "member_id"},
-    {request_check_replace, {.replaces = 3, .member_id = 5}, "address"},
+    {request_check_replace, {.replaced_member_id = 3, .address = "a:1"}, "member_id"},
+    {request_check_replace, {.replaced_member_id = 3, .member_id = 5}, "address"},
     {request_check_replace,
-     {.replaces = 3, .member_id = 5, .address = "[::]:1"},
+     {.replaced_member_id = 3, .member_id = 5, .address = "[::]:1"},
      "only for listening"},
     {request_check_replace,
-     {.replaces = 3, .member_id = 3, .address = "a:1"},
+     {.replaced_member_id = 3, .member_id = 3, .address = "a:1"},
      "cannot replace itself; give another id in member_id, or remove-server this one"},
     {request_check_member, {.no_wait = true}, "member_id"},
 };
@@ -60,11 +68,11 @@ static void wrong_requests(void **state)
 
 static void levels(void **state)
 {
-    struct admin_request good = {.text = "debug"}, bad = {.text = "loud"};
+    struct admin_request good = {.text_argument = "debug"}, bad = {.text_argument = "loud"};
 
     (void)state;
-    assert_null(request_check_level(&good));
-    assert_non_null(strstr(request_check_level(&bad), "notice"));
+    assert_null(request_check_log_level(&good));
+    assert_non_null(strstr(request_check_log_level(&bad), "notice"));
 }
 
 /* ---- Changes ---- */
@@ -73,7 +81,7 @@ static void levels(void **state)
 static void a_change_ignores_the_rest(void **state)
 {
     const struct admin_request all = {.member_id = 5,
-                                      .replaces = 3,
+                                      .replaced_member_id = 3,
                                       .address = "[fd00::5]:7400",
                                       .learner = true,
                                       .no_wait = true,
@@ -95,7 +103,7 @@ static void a_change_ignores_the_rest(void **state)
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         const struct peer_change *wanted = &cases[i].change;
         struct peer_change got;
-        request_change(&all, PEER_CHANGE_PROMOTE, cases[i].uses, &got);
+        request_to_peer_change(&all, PEER_CHANGE_PROMOTE, cases[i].uses, &got);
         assert_int_equal(got.kind, PEER_CHANGE_PROMOTE);
         assert_int_equal(got.id, wanted->id);
         assert_int_equal(got.replaces, wanted->replaces);
@@ -115,8 +123,8 @@ static void the_longest_address(void **state)
     (void)state;
     memset(r.address, 'h', 255);
     memcpy(r.address + 255, ":65535", 7);
-    assert_null(request_check_add(&r));
-    request_change(&r, PEER_CHANGE_ADD, REQUEST_ADDRESS, &change);
+    assert_null(request_check_add_server(&r));
+    request_to_peer_change(&r, PEER_CHANGE_ADD, REQUEST_ADDRESS, &change);
     assert_string_equal(change.address, r.address);
 }
 

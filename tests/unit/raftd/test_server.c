@@ -139,9 +139,10 @@ static void test_bootstrap_then_data(void **state)
                             "\"mod_revision\":2,\"version\":1}");
     expect_has(get(p, "none"), "error not_found: ");
     expect_has(process_command(p, "list"), "{\"revision\":3,\"kvs\":[{\"key\":\"a\"");
-    struct admin_request some = {.command = "list", .key = blob_of("a"), .limit = 1, .stale = true};
+    struct admin_request some = {
+        .command = "list", .key = blob_of("a"), .limit = 1, .allow_stale_read = true};
     expect_has(process_ask(p, &some), "\"more\":true,");
-    struct admin_request stale = {.command = "get", .key = blob_of("ab"), .stale = true};
+    struct admin_request stale = {.command = "get", .key = blob_of("ab"), .allow_stale_read = true};
     expect_has(process_ask(p, &stale), "\"value\":\"2\"");
     struct admin_request del = {.command = "del", .key = blob_of("a")};
     expect_has(process_ask(p, &del), "{\"deleted\":1,\"revision\":4,");
@@ -156,18 +157,18 @@ static void test_conditions(void **state)
     start_leader(p);
     (void)put(p, "k", "1");
     struct admin_request absent = {
-        .command = "put", .key = blob_of("k"), .value = blob_of("2"), .if_revision_set = true};
+        .command = "put", .key = blob_of("k"), .value = blob_of("2"), .has_if_revision = true};
     expect_has(process_ask(p, &absent), "error conflict: ");
     struct admin_request matching = {.command = "put",
                                      .key = blob_of("k"),
                                      .value = blob_of("2"),
-                                     .if_revision_set = true,
+                                     .has_if_revision = true,
                                      .if_revision = 2};
     expect_has(process_ask(p, &matching), "{\"revision\":3,");
     struct admin_request fenced = {.command = "put",
                                    .key = blob_of("k"),
                                    .value = blob_of("3"),
-                                   .fence_set = true,
+                                   .has_fence = true,
                                    .fence = 1000};
     expect_has(process_ask(p, &fenced), "error stale_fence: ");
     expect_has(get(p, "k"), "\"value\":\"2\"");
@@ -330,9 +331,9 @@ static void test_other_users_may_only_ask_for_the_leader(void **state)
 static void test_a_member_is_named(void **state)
 {
     struct process *p = *state;
-    struct admin_request unknown = {.command = "demote", .text = "n9"};
+    struct admin_request unknown = {.command = "demote", .text_argument = "n9"};
     struct admin_request itself = {
-        .command = "replace-server", .text = "one", .member_id = 1, .address = "a:1"};
+        .command = "replace-server", .text_argument = "one", .member_id = 1, .address = "a:1"};
 
     start_leader(p);
     expect_has(process_ask(p, &unknown),
@@ -425,7 +426,7 @@ static void test_reload(void **state)
 /* What `raftctl log-level` has set is in force: the file's comes back, and that is a change. */
 static void test_reload_after_log_level(void **state)
 {
-    struct admin_request level = {.command = "log-level", .text = "debug"};
+    struct admin_request level = {.command = "log-level", .text_argument = "debug"};
     struct process *p = *state;
 
     start_leader(p);
@@ -469,7 +470,7 @@ static void test_reload_changes_the_uri(void **state)
 static void test_log_level(void **state)
 {
     struct process *p = *state;
-    struct admin_request level = {.command = "log-level", .text = "debug"};
+    struct admin_request level = {.command = "log-level", .text_argument = "debug"};
 
     process_start(p);
     assert_string_equal(process_ask(p, &level), "{}");

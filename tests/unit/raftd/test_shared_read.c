@@ -15,7 +15,7 @@ static void note(void *server, void *client, const char *doubt)
     (void)server;
     assert_false(w->is_answered);
     *w = (struct waiter){
-        .is_answered = true, .has_doubt = doubt != NULL, .read = shared_read.succeeded};
+        .is_answered = true, .has_doubt = doubt != NULL, .read = shared_read.last_succeeded_seq};
 }
 
 static void take(void)
@@ -43,17 +43,17 @@ static void test_clients_share_only_a_read_that_begins_after_them(void **state)
     const size_t count = sizeof late / sizeof *late;
 
     open_follower(state);
-    shared_read_wait(&shared_read, note, &early);
+    shared_read_add_waiter(&shared_read, note, &early);
     take();
     for (size_t i = 0; i < count; i++) {
-        shared_read_wait(&shared_read, note, &late[i]);
+        shared_read_add_waiter(&shared_read, note, &late[i]);
     }
     desk_until(late[0].is_answered);
     assert_false(late[count - 1].is_answered);
     desk_until(late[count - 1].is_answered);
     assert_true(early.is_answered && !early.has_doubt && !late[count - 1].has_doubt);
     assert_int_equal(late[0].read, 2);
-    assert_int_equal(shared_read.begun, 2);
+    assert_int_equal(shared_read.last_begun_seq, 2);
     assert_int_equal(shared_read_due(&shared_read), UINT64_MAX);
 }
 
@@ -63,7 +63,7 @@ static void test_a_client_waits_only_for_its_patience(void **state)
 
     open_follower(state);
     desk.take = NULL; /* no read ends */
-    shared_read_wait(&shared_read, note, &w);
+    shared_read_add_waiter(&shared_read, note, &w);
     desk_run(SHARED_READ_TIMEOUT_MS - 2);
     assert_false(w.is_answered);
     desk_run(3);

@@ -17,7 +17,8 @@
 #include "base/mono.h"
 #include "raftd/stop.h"
 
-/* Run `body` in a child whose stderr is a pipe: how it ended, as of waitpid(), and what it wrote. */
+/* Run `body` in a child whose stderr is a pipe: how it ended, as of waitpid(), and what it
+ * wrote. */
 static int in_child(void (*body)(void), char *text, size_t text_size)
 {
     int ends[2];
@@ -55,10 +56,10 @@ static void the_first_is_noted(void **state)
 
     (void)state;
     for (size_t i = 0; i < 2; i++) {
-        stop_init();
-        assert_int_equal(stop_signal(), 0);
+        stop_install_handlers();
+        assert_int_equal(stop_received_signal(), 0);
         (void)raise(numbers[i]);
-        assert_int_equal(stop_signal(), numbers[i]);
+        assert_int_equal(stop_received_signal(), numbers[i]);
     }
 }
 
@@ -66,17 +67,17 @@ static void the_first_is_noted(void **state)
 static void many_at_once_are_one(void **state)
 {
     (void)state;
-    stop_init();
+    stop_install_handlers();
     (void)raise(SIGTERM);
     (void)raise(SIGINT);
     (void)raise(SIGTERM);
-    stop_take_signal(SIGTERM);
-    assert_int_equal(stop_signal(), SIGTERM);
+    stop_handle_signal(SIGTERM);
+    assert_int_equal(stop_received_signal(), SIGTERM);
 }
 
 static void ask_twice(void)
 {
-    stop_init();
+    stop_install_handlers();
     (void)raise(SIGTERM);
     until_later(STOP_REPEAT_MS);
     (void)raise(SIGINT);
@@ -84,10 +85,10 @@ static void ask_twice(void)
 
 static void ask_twice_through_a_loop(void)
 {
-    stop_init();
-    stop_take_signal(SIGTERM);
+    stop_install_handlers();
+    stop_handle_signal(SIGTERM);
     until_later(STOP_REPEAT_MS);
-    stop_take_signal(SIGTERM);
+    stop_handle_signal(SIGTERM);
 }
 
 static void a_second_one_ends_the_process(void **state)

@@ -84,7 +84,7 @@ static void test_messages(void **state)
     expect("READY=1");
     systemd_stopping(&s);
     expect("STOPPING=1");
-    systemd_extend(&s, 30000);
+    systemd_extend_timeout(&s, 30000);
     expect("EXTEND_TIMEOUT_USEC=30000000");
     systemd_done(&s);
 }
@@ -96,20 +96,20 @@ static void test_status_is_sent_when_it_changes(void **state)
 
     (void)state;
     systemd_init(&s);
-    systemd_status(&s, "leader, term 7");
+    systemd_send_status(&s, "leader, term 7");
     expect("STATUS=leader, term 7");
-    systemd_status(&s, "leader, term 7");
+    systemd_send_status(&s, "leader, term 7");
     expect_nothing();
-    systemd_status(&s, "leader, term 8");
+    systemd_send_status(&s, "leader, term 8");
     expect("STATUS=leader, term 8");
-    systemd_status(&s, "a\nSTOPPING=1 (node 2) leads");
+    systemd_send_status(&s, "a\nSTOPPING=1 (node 2) leads");
     expect("STATUS=a STOPPING=1 (node 2) leads");
     memset(longer, 'x', sizeof longer - 1);
     longer[sizeof longer - 1] = 0;
-    systemd_status(&s, longer);
+    systemd_send_status(&s, longer);
     char got[sizeof longer];
     assert_int_equal(recv(manager, got, sizeof got, 0), 7 + 1023);
-    systemd_status(&s, longer);
+    systemd_send_status(&s, longer);
     expect_nothing();
     systemd_done(&s);
 }
@@ -124,7 +124,7 @@ static void test_full_queue(void **state)
     systemd_init(&s);
     while (send(s.fd, "x", 1, 0) == 1) {
     }
-    systemd_status(&s, "leader");
+    systemd_send_status(&s, "leader");
     pid_t child = fork();
     if (child == 0) {
         (void)usleep(200000);
@@ -139,7 +139,7 @@ static void test_full_queue(void **state)
     }
     assert_int_equal(n, 7);
     assert_memory_equal(got, "READY=1", 7);
-    systemd_status(&s, "leader");
+    systemd_send_status(&s, "leader");
     expect("STATUS=leader");
     systemd_done(&s);
 }
@@ -167,12 +167,12 @@ static void test_watchdog_pings_at_half_the_time(void **state)
     (void)state;
     (void)setenv("WATCHDOG_USEC", "10000000", 1);
     systemd_init(&s);
-    assert_int_equal(s.watchdog_ms, 5000);
-    assert_int_equal(systemd_watchdog(&s, 1000), 6000);
+    assert_int_equal(s.ping_interval_ms, 5000);
+    assert_int_equal(systemd_ping_watchdog(&s, 1000), 6000);
     expect("WATCHDOG=1");
-    assert_int_equal(systemd_watchdog(&s, 5999), 6000);
+    assert_int_equal(systemd_ping_watchdog(&s, 5999), 6000);
     expect_nothing();
-    assert_int_equal(systemd_watchdog(&s, 6000), 11000);
+    assert_int_equal(systemd_ping_watchdog(&s, 6000), 11000);
     expect("WATCHDOG=1");
     systemd_done(&s);
 }
@@ -186,7 +186,7 @@ static void test_no_ping_follows_the_start_of_a_stop(void **state)
     systemd_init(&s);
     systemd_stopping(&s);
     expect("STOPPING=1");
-    assert_true(systemd_watchdog(&s, 1000) == UINT64_MAX);
+    assert_true(systemd_ping_watchdog(&s, 1000) == UINT64_MAX);
     expect_nothing();
     systemd_done(&s);
 }
@@ -199,10 +199,10 @@ static void test_pings_go_on_if_systemd_has_missed_the_stop(void **state)
     (void)setenv("WATCHDOG_USEC", "10000000", 1);
     systemd_init(&s);
     for (int i = 0; i < 10000; i++) {
-        systemd_extend(&s, 1000);
+        systemd_extend_timeout(&s, 1000);
     }
     systemd_stopping(&s);
-    assert_true(systemd_watchdog(&s, 1000) != UINT64_MAX);
+    assert_true(systemd_ping_watchdog(&s, 1000) != UINT64_MAX);
     systemd_done(&s);
 }
 
@@ -214,14 +214,14 @@ static void test_watchdogs_of_hours(void **state)
     (void)state;
     (void)setenv("WATCHDOG_USEC", "4294967296", 1);
     systemd_init(&s);
-    assert_int_equal(s.watchdog_ms, 2147483);
-    assert_int_equal(systemd_watchdog(&s, 1000), 1000 + 2147483);
+    assert_int_equal(s.ping_interval_ms, 2147483);
+    assert_int_equal(systemd_ping_watchdog(&s, 1000), 1000 + 2147483);
     expect("WATCHDOG=1");
     systemd_done(&s);
     (void)setenv("WATCHDOG_USEC", "18446744073709551614", 1);
     systemd_init(&s);
-    assert_int_equal(s.watchdog_ms, UINT32_MAX);
-    assert_true(systemd_watchdog(&s, 1000) == 1000 + (uint64_t)UINT32_MAX);
+    assert_int_equal(s.ping_interval_ms, UINT32_MAX);
+    assert_true(systemd_ping_watchdog(&s, 1000) == 1000 + (uint64_t)UINT32_MAX);
     expect("WATCHDOG=1");
     systemd_done(&s);
 }
@@ -235,13 +235,13 @@ static void test_watchdog_of_another_process(void **state)
     (void)setenv("WATCHDOG_USEC", "10000000", 1);
     (void)setenv("WATCHDOG_PID", "1", 1);
     systemd_init(&s);
-    assert_true(systemd_watchdog(&s, 1000) == UINT64_MAX);
+    assert_true(systemd_ping_watchdog(&s, 1000) == UINT64_MAX);
     expect_nothing();
     systemd_done(&s);
     (void)snprintf(pid, sizeof pid, "%ld", (long)getpid());
     (void)setenv("WATCHDOG_PID", pid, 1);
     systemd_init(&s);
-    assert_int_equal(s.watchdog_ms, 5000);
+    assert_int_equal(s.ping_interval_ms, 5000);
     systemd_done(&s);
 }
 
@@ -255,8 +255,8 @@ static void test_no_process_listens(void **state)
     (void)setenv("WATCHDOG_USEC", "10000000", 1);
     systemd_init(&s);
     systemd_ready(&s);
-    systemd_status(&s, "x");
-    assert_true(systemd_watchdog(&s, 1) == UINT64_MAX);
+    systemd_send_status(&s, "x");
+    assert_true(systemd_ping_watchdog(&s, 1) == UINT64_MAX);
     systemd_done(&s);
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         (void)setenv("NOTIFY_SOCKET", names[i], 1);
@@ -273,7 +273,7 @@ static void test_a_full_manager_does_not_block_us(void **state)
     (void)state;
     systemd_init(&s);
     for (int i = 0; i < 10000; i++) {
-        systemd_extend(&s, 1000);
+        systemd_extend_timeout(&s, 1000);
     }
     expect("EXTEND_TIMEOUT_USEC=1000000");
     systemd_done(&s);
@@ -295,15 +295,15 @@ static void test_sockets_are_found_by_name(void **state)
 
     (void)state;
     pass_sockets(getpid(), "5", "ap:api::apis:api:api");
-    assert_int_equal(systemd_sockets("api", fds, 3), 2);
+    assert_int_equal(systemd_get_listen_sockets("api", fds, 3), 2);
     assert_true(fds[0] == 4 && fds[1] == 7);
-    assert_int_equal(systemd_sockets("api", fds, 1), 1);
+    assert_int_equal(systemd_get_listen_sockets("api", fds, 1), 1);
     pass_sockets(getpid(), "3", "api");
-    assert_int_equal(systemd_sockets("api", fds, 3), 1);
+    assert_int_equal(systemd_get_listen_sockets("api", fds, 3), 1);
     pass_sockets(getpid() + 1, "1", "api");
-    assert_int_equal(systemd_sockets("api", fds, 3), 0);
+    assert_int_equal(systemd_get_listen_sockets("api", fds, 3), 0);
     pass_sockets(getpid(), "1", NULL);
-    assert_int_equal(systemd_sockets("api", fds, 3), 0);
+    assert_int_equal(systemd_get_listen_sockets("api", fds, 3), 0);
 }
 
 #define SYSTEMD_TEST(t) cmocka_unit_test_setup_teardown(t, setup, teardown)

@@ -146,7 +146,8 @@ void fixture_log_add(struct fixture_log *log, raft_term term, size_t payload_siz
                                .term = term,
                                .type = data ? RAFT_ENTRY_COMMAND : RAFT_ENTRY_NOOP,
                                .data = data};
-    entry.chain = raft_chain_after(log->count ? log->entries[log->count - 1].chain : 0, &entry);
+    entry.chain_hash =
+        raft_next_chain_hash(log->count ? log->entries[log->count - 1].chain_hash : 0, &entry);
     log->entries[log->count++] = entry;
 }
 
@@ -166,11 +167,11 @@ void fixture_log_done(struct fixture_log *log)
 struct store_batch fixture_batch(const struct fixture_log *log, uint64_t seq, raft_index first)
 {
     return (struct store_batch){.seq = seq,
-                                .hard_set = true,
+                                .has_hard_state = true,
                                 .cluster = {.bytes = {0xc1}},
                                 .term = log->entries[log->count - 1].term,
                                 .vote = 1,
-                                .first = first,
+                                .first_index = first,
                                 .entries = &log->entries[first - 1],
                                 .entries_count = log->count - (uint32_t)first + 1};
 }
@@ -182,7 +183,7 @@ void fixture_assert_entry(const struct fixture_log *log, raft_index index,
     const struct raft_entry *want = &log->entries[index - 1];
     assert_int_equal(entry->index, want->index);
     assert_int_equal(entry->term, want->term);
-    assert_int_equal(entry->chain, want->chain);
+    assert_int_equal(entry->chain_hash, want->chain_hash);
     assert_int_equal(entry->type, want->type);
     assert_int_equal(entry->data != NULL, want->data != NULL);
     if (want->data) {
@@ -191,37 +192,37 @@ void fixture_assert_entry(const struct fixture_log *log, raft_index index,
     }
 }
 
-struct raft_point fixture_point(const struct fixture_log *log, raft_index index)
+struct raft_log_point fixture_point(const struct fixture_log *log, raft_index index)
 {
     const struct raft_entry *e = &log->entries[index - 1];
 
-    return (struct raft_point){.index = index,
-                               .term = e->term,
-                               .chain = e->chain,
-                               .membership_index = 1,
-                               .membership = blob_copy("members", 7)};
+    return (struct raft_log_point){.index = index,
+                                   .term = e->term,
+                                   .chain_hash = e->chain_hash,
+                                   .membership_index = 1,
+                                   .membership = blob_copy("members", 7)};
 }
 
 /* ---- Stories ---- */
 
 void fixture_story_vote(struct fixture_story *s, struct store_batch *batch)
 {
-    store_batch_set_hard(batch,
-                         (struct store_hard_state){{.bytes = {0xc1}}, ++s->term, FIXTURE_NODE, 0});
+    store_batch_set_hard_state(
+        batch, (struct store_hard_state){{.bytes = {0xc1}}, ++s->term, FIXTURE_NODE, 0});
 }
 
 void fixture_story_append(struct fixture_story *s, size_t payload_size, struct store_batch *batch)
 {
     fixture_log_add(&s->log, s->term, payload_size, prng_next(&s->prng));
-    batch->first = s->log.count - batch->entries_count++;
-    batch->entries = &s->log.entries[batch->first - 1];
+    batch->first_index = s->log.count - batch->entries_count++;
+    batch->entries = &s->log.entries[batch->first_index - 1];
 }
 
 void fixture_story_trim(struct fixture_story *s, raft_index base, struct store_batch *batch)
 {
     raft_point_done(&s->base);
     s->base = fixture_point(&s->log, base);
-    batch->base = &s->base;
+    batch->trim_to = &s->base;
 }
 
 struct store_batch fixture_story_next(struct fixture_story *s, size_t payload_max)
@@ -298,7 +299,7 @@ int fixture_wait(struct store *s, uint64_t *seq)
 
     do { /* it may be readable for other news */
         assert_int_equal(poll(&wait, 1, WAIT_MS), 1);
-        code = store_completed(s, seq);
+        code = store_take_completed_batch(s, seq);
     } while (code == 0 && *seq == 0);
     return code;
 }
@@ -342,9 +343,9 @@ static int compare_entry(void *arg, const struct raft_entry *entry)
 int fixture_verify(struct store *s, const struct fixture_log *log)
 {
     struct compare c = {log, 0};
-    const struct raft_point nothing = {0};
+    const struct raft_log_point nothing = {0};
     struct store_info info;
-    int code = store_verify(s, &nothing, compare_entry, &c, &info);
+    int code = store_verify_log(s, &nothing, compare_entry, &c, &info);
 
     if (code == 0) {
         assert_int_equal(c.seen, log->count);

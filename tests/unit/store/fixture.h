@@ -37,12 +37,13 @@ void fixture_log_done(struct fixture_log *log);
 struct store_batch fixture_batch(const struct fixture_log *log, uint64_t seq, raft_index first);
 void fixture_assert_entry(const struct fixture_log *log, raft_index index,
                           const struct raft_entry *entry);
-struct raft_point fixture_point(const struct fixture_log *log, raft_index index); /* the caller's */
+struct raft_log_point fixture_point(const struct fixture_log *log,
+                                    raft_index index); /* the caller's */
 
 /* The effect of a series of batches. A batch borrows from it until the next one is made. */
 struct fixture_story {
     struct fixture_log log;
-    struct raft_point base;
+    struct raft_log_point base;
     raft_term term;
     struct prng prng;
 };
@@ -60,13 +61,13 @@ struct store_config fixture_config(const char *dir);
 struct store *fixture_open(const char *dir, struct store_info *info); /* asserts success */
 int fixture_open_code(const struct store_config *config);             /* closes it at once */
 
-/* Waits for the batch in flight. Returns the code of store_completed(). */
+/* Waits for the batch in flight. Returns the code of store_take_completed_batch(). */
 int fixture_wait(struct store *s, uint64_t *seq);
 void fixture_write(struct store *s, const struct store_batch *batch); /* asserts success */
 
 void fixture_fill(const char *dir); /* a store with one entry of term 1, closed */
 
-/* Verifies the log and compares it with `log`. Returns the code of store_verify(). */
+/* Verifies the log and compares it with `log`. Returns the code of store_verify_log(). */
 int fixture_verify(struct store *s, const struct fixture_log *log);
 /* The same for a running store: store_load_entries() has exactly the entries of `log` after
  * `base`. */

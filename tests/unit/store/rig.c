@@ -133,11 +133,11 @@ void rig_open(void)
     rig.committer = &rig.store->committer;
     assert_int_equal(rig.info.term, rig.story.term);
     assert_int_equal(rig.info.vote, rig.story.term ? FIXTURE_NODE : 0);
-    assert_int_equal(rig.info.last, rig.story.log.count);
-    assert_true(rig.info.base.index <= rig.story.base.index); /* a crash may undo trims */
+    assert_int_equal(rig.info.last_index, rig.story.log.count);
+    assert_true(rig.info.log_base.index <= rig.story.base.index); /* a crash may undo trims */
     assert_int_equal(
-        store_verify(rig.store, &(struct raft_point){0}, ignore_entry, NULL, &rig.info), 0);
-    fixture_assert_loads(rig.store, &rig.story.log, rig.info.base.index);
+        store_verify_log(rig.store, &(struct raft_log_point){0}, ignore_entry, NULL, &rig.info), 0);
+    fixture_assert_loads(rig.store, &rig.story.log, rig.info.log_base.index);
 }
 
 void rig_start(void)
@@ -200,20 +200,20 @@ void rig_submit(struct store_batch batch)
 
 static int end_job(const struct store_worker *worker, sem_t *gate, enum store_batch_route completes)
 {
-    uint64_t seq = 0, want = rig.committer->route == completes ? rig.committer->batch.seq : 0;
+    uint64_t seq = 0, want = rig.committer->batch_route == completes ? rig.committer->batch.seq : 0;
 
     assert_int_equal(sem_post(gate), 0);
     assert_int_equal(poll(&(struct pollfd){worker->event_fd, POLLIN, 0}, 1, WAIT_MS), 1);
     assert_int_equal(poll(&(struct pollfd){store_event_fd(rig.store), POLLIN, 0}, 1, WAIT_MS), 1);
-    int code = store_completed(rig.store, &seq);
+    int code = store_take_completed_batch(rig.store, &seq);
     assert_int_equal(seq, code ? 0 : want);
     return code;
 }
 
 void rig_end_sync(void)
 {
-    assert_int_equal(rig.committer->route, STORE_BY_JOURNAL);
-    assert_int_equal(end_job(&rig.committer->syncer, &may_sync, STORE_BY_JOURNAL), 0);
+    assert_int_equal(rig.committer->batch_route, STORE_BY_JOURNAL);
+    assert_int_equal(end_job(&rig.committer->journal_worker, &may_sync, STORE_BY_JOURNAL), 0);
 }
 
 int rig_end_commit(void)
@@ -224,11 +224,11 @@ int rig_end_commit(void)
 
 bool rig_complete(void)
 {
-    if (rig.committer->route == STORE_BY_JOURNAL) {
+    if (rig.committer->batch_route == STORE_BY_JOURNAL) {
         rig_end_sync();
         return true;
     }
-    while (rig.committer->route != STORE_NO_BATCH) {
+    while (rig.committer->batch_route != STORE_NO_BATCH) {
         assert_int_equal(rig_end_commit(), 0);
     }
     return false;
@@ -245,7 +245,7 @@ void rig_pass(uint64_t ms)
     uint64_t seq;
 
     rig.now += ms;
-    assert_int_equal(store_completed(rig.store, &seq), 0);
+    assert_int_equal(store_take_completed_batch(rig.store, &seq), 0);
     assert_int_equal(seq, 0);
 }
 

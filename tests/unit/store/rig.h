@@ -38,7 +38,7 @@ struct store_batch rig_trim(raft_index base);
 
 void rig_submit(struct store_batch batch);
 void rig_end_sync(void);
-int rig_end_commit(void); /* the code of store_completed() */
+int rig_end_commit(void); /* the code of store_take_completed_batch() */
 bool rig_complete(void);  /* ends what the batch waits for. true: it took the journal */
 bool rig_write(struct store_batch batch); /* submits and completes it */
 void rig_pass(uint64_t ms);

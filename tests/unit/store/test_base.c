@@ -25,14 +25,14 @@
 static void write_with_base(struct store *s, const struct fixture_log *log, uint64_t seq,
                             raft_index base, raft_index first, bool reset)
 {
-    struct raft_point p = fixture_point(log, base);
+    struct raft_log_point p = fixture_point(log, base);
     struct store_batch batch = {.seq = seq};
 
     if (first) {
         batch = fixture_batch(log, seq, first);
     }
-    batch.base = &p;
-    batch.reset = reset;
+    batch.trim_to = &p;
+    batch.clears_log = reset;
     fixture_write(s, &batch);
     raft_point_done(&p);
 }
@@ -47,21 +47,21 @@ static int expect_entry(void *arg, const struct raft_entry *entry)
     struct expected *e = arg;
 
     assert_int_equal(entry->index, e->next);
-    assert_true(entry->chain == e->log->entries[e->next - 1].chain);
+    assert_true(entry->chain_hash == e->log->entries[e->next - 1].chain_hash);
     e->next++;
     return 0;
 }
 
-/* Compares the directory with the log from base + 1 on. Returns the code of store_verify(). */
+/* Compares the directory with the log from base + 1 on. Returns the code of store_verify_log(). */
 static int verify(struct store *s, const struct fixture_log *log, struct store_info *info,
-                  const struct raft_point *applied)
+                  const struct raft_log_point *applied)
 {
-    const struct raft_point none = {0};
-    struct expected e = {log, info->base.index + 1};
-    int code = store_verify(s, applied ? applied : &none, expect_entry, &e, info);
+    const struct raft_log_point none = {0};
+    struct expected e = {log, info->log_base.index + 1};
+    int code = store_verify_log(s, applied ? applied : &none, expect_entry, &e, info);
 
     if (code == 0) {
-        assert_int_equal(e.next, info->last + 1);
+        assert_int_equal(e.next, info->last_index + 1);
     }
     return code;
 }
@@ -72,14 +72,14 @@ static void assert_holds(const char *dir, const struct fixture_log *log, raft_in
     struct store_info info;
     struct store *s = fixture_open(dir, &info);
 
-    assert_int_equal(info.base.index, base);
-    assert_int_equal(info.last, last);
-    assert_int_equal(info.first, last > base ? base + 1 : 0);
+    assert_int_equal(info.log_base.index, base);
+    assert_int_equal(info.last_index, last);
+    assert_int_equal(info.first_index, last > base ? base + 1 : 0);
     if (base) {
-        assert_int_equal(info.base.term, log->entries[base - 1].term);
-        assert_true(info.base.chain == log->entries[base - 1].chain);
-        assert_int_equal(info.base.membership_index, 1);
-        assert_memory_equal(info.base.membership->data, "members", 7);
+        assert_int_equal(info.log_base.term, log->entries[base - 1].term);
+        assert_true(info.log_base.chain_hash == log->entries[base - 1].chain_hash);
+        assert_int_equal(info.log_base.membership_index, 1);
+        assert_memory_equal(info.log_base.membership->data, "members", 7);
     }
     assert_int_equal(verify(s, log, &info, NULL), 0);
     store_close(s);
@@ -203,10 +203,10 @@ static void a_beginning_without_its_entries_is_refused(void **state)
     struct fixture_log log = {0};
     struct store_info info;
     struct store *s = begin(*state, &log, 30);
-    struct raft_point p = fixture_point(&log, 10);
-    struct store_batch batch = {.seq = 2, .base = &p};
+    struct raft_log_point p = fixture_point(&log, 10);
+    struct store_batch batch = {.seq = 2, .trim_to = &p};
 
-    p.chain++; /* the entries do not continue this */
+    p.chain_hash++; /* the entries do not continue this */
     fixture_write(s, &batch);
     store_close(s);
     raft_point_done(&p);
@@ -264,16 +264,16 @@ static void a_damaged_entry_that_the_state_has_is_dropped(void **state)
         fixture_path(dir, sizeof dir, *state, name);
         store_close(begin(dir, &log, 30));
         fixture_edit(dir, "log", damages[i % 2], &at);
-        struct raft_point applied = fixture_point(&log, 20);
+        struct raft_log_point applied = fixture_point(&log, 20);
         struct store *s = fixture_open(dir, &info);
         fixture_capture_begin();
         assert_int_equal(verify(s, &log, &info, &applied), 1);
         const char *text = fixture_capture_end();
         assert_non_null(strstr(text, "first=21"));
         assert_non_null(strstr(text, "check the disk"));
-        assert_int_equal(info.base.index, 20);
-        assert_int_equal(info.first, 21);
-        assert_int_equal(info.last, 30);
+        assert_int_equal(info.log_base.index, 20);
+        assert_int_equal(info.first_index, 21);
+        assert_int_equal(info.last_index, 30);
         assert_int_equal(verify(s, &log, &info, &applied), 0);
         store_close(s);
         raft_point_done(&applied);
@@ -297,14 +297,14 @@ static void a_damaged_entry_that_only_the_log_has_is_refused(void **state)
         fixture_path(dir, sizeof dir, *state, name);
         store_close(begin(dir, &log, 30));
         fixture_edit(dir, "log", flip_entry, &at);
-        struct raft_point applied = fixture_point(&log, 20);
+        struct raft_log_point applied = fixture_point(&log, 20);
         for (int tries = 0; tries < 2; tries++) { /* the damage is reported each time */
             struct store *s = fixture_open(dir, &info);
             fixture_capture_begin();
             assert_int_equal(verify(s, &log, &info, &applied), -RD_ECORRUPT);
             assert_non_null(
                 strstr(fixture_capture_end(), "remove-server, reset --force, add-server"));
-            assert_int_equal(info.base.index, 0);
+            assert_int_equal(info.log_base.index, 0);
             store_close(s);
         }
         raft_point_done(&applied);
@@ -323,7 +323,7 @@ static void a_second_damaged_entry_is_still_refused(void **state)
     store_close(begin(*state, &log, 30));
     fixture_edit(*state, "log", flip_entry, &below);
     fixture_edit(*state, "log", flip_entry, &above);
-    struct raft_point applied = fixture_point(&log, 20);
+    struct raft_log_point applied = fixture_point(&log, 20);
     struct store *s = fixture_open(*state, &info);
     fixture_capture_begin();
     assert_int_equal(verify(s, &log, &info, &applied), 1);
@@ -343,7 +343,7 @@ static void a_state_of_a_later_term_repairs_nothing(void **state)
 
     store_close(begin(*state, &log, 30));
     fixture_edit(*state, "log", flip_entry, &at);
-    struct raft_point applied = fixture_point(&log, 20);
+    struct raft_log_point applied = fixture_point(&log, 20);
     applied.term = 99;
     struct store *s = fixture_open(*state, &info);
     fixture_capture_begin();
@@ -447,13 +447,13 @@ static void a_killed_writer_leaves_whole_batches(void **state)
         uint64_t told = last_report(report[0]);
         (void)close(report[0]);
         struct store *s = fixture_open(dir, &info);
-        uint64_t round = info.last / 10;
+        uint64_t round = info.last_index / 10;
         assert_in_range(round, told, told + 1);
-        assert_int_equal(info.last % 10, 0);
+        assert_int_equal(info.last_index % 10, 0);
         for (uint64_t r = 1; r <= round; r++) {
             add_round(&log, r);
         }
-        assert_base(&log, round, info.base.index);
+        assert_base(&log, round, info.log_base.index);
         assert_int_equal(verify(s, &log, &info, NULL), 0);
         store_close(s);
         fixture_log_done(&log);

@@ -106,7 +106,7 @@ static int setup(void **state)
 
 static bool covers(const char *dir, uint64_t bytes)
 {
-    const struct store_space_need need = {.bytes = bytes};
+    const struct store_space_need need = {.contiguous_bytes = bytes};
     struct store_reserve r;
     struct store_env env;
     bool news = false;
@@ -114,7 +114,7 @@ static bool covers(const char *dir, uint64_t bytes)
     assert_int_equal(store_env_open(dir, "log", FIXTURE_MAP_SIZE, &env), 0);
     store_reserve_init(&r, &env);
     (void)store_reserve_refill(&r, &news);
-    bool covered = store_reserve_covers(&r, &need, &news);
+    bool covered = store_reserve_ensure_space(&r, &need, &news);
     store_env_close(&env);
     return covered;
 }

@@ -107,7 +107,7 @@ static void a_trim_that_empties_the_tail_keeps_its_cut(void **state)
     assert_true(rig_write(rig_trim(3)));
     rig_commit_tail();
     assert_survives_a_crash();
-    assert_int_equal(rig.info.base.index, 3);
+    assert_int_equal(rig.info.log_base.index, 3);
 }
 
 /* LMDB has 1 to 3, the tail that is written 4 to 6, and the other one 7 to 11. The first two also
@@ -171,7 +171,7 @@ static void pages_are_free_only_after_their_commit(void **state)
     rig_start();
     write_by_journal(4, QUARTER);
     rig_submit(rig_entry(10));
-    assert_int_equal(rig.committer->route, STORE_DIRECT_WAITS);
+    assert_int_equal(rig.committer->batch_route, STORE_DIRECT_WAITS);
     rig_crash();
     forget_entry();
     rig_start();
@@ -189,7 +189,7 @@ static void a_snapshot_is_direct(void **state)
     write_by_journal(5, 10);
     fixture_log_cut(&rig.story.log, 3);
     struct store_batch batch = rig_trim(2);
-    batch.reset = true;
+    batch.clears_log = true;
     assert_false(rig_write(batch));
     assert_survives_a_crash();
 }
@@ -238,7 +238,7 @@ static uint64_t write_until_direct(void)
 
     for (uint64_t bytes = 0;; bytes += PAYLOAD) {
         rig_submit(rig_entry(PAYLOAD));
-        if (rig.committer->route != STORE_BY_JOURNAL) {
+        if (rig.committer->batch_route != STORE_BY_JOURNAL) {
             return bytes;
         }
         rig_end_sync();
@@ -264,9 +264,9 @@ static void tails_count_as_used_reserve(void **state)
     rig_start();
     write_by_journal(2, QUARTER);
     store_space_get(rig.store, &space);
-    assert_in_range(space.log_bytes, rig.reserve_bytes - 3 * QUARTER,
+    assert_in_range(space.log_reserved_bytes, rig.reserve_bytes - 3 * QUARTER,
                     rig.reserve_bytes - 2 * QUARTER);
-    assert_int_equal(space.log_tail_bytes, 2 * (STORE_ENTRY_HEADER_SIZE + QUARTER));
+    assert_int_equal(space.journal_only_bytes, 2 * (STORE_ENTRY_HEADER_SIZE + QUARTER));
 }
 
 static void a_replay_fits_into_the_map(void **state)
@@ -319,7 +319,8 @@ static void random_batches_survive_crashes(void **state)
     for (uint32_t step = 0; step < scaled(500); step++) {
         struct store_batch batch = fixture_story_next(&rig.story, one_in(15) ? QUARTER / 2 : 3000);
 
-        batch.reset = batch.base && batch.base->index == rig.story.log.count && one_in(2);
+        batch.clears_log =
+            batch.trim_to && batch.trim_to->index == rig.story.log.count && one_in(2);
         rig_submit(batch);
         move_lmdb_at_random();
         (void)rig_complete();

@@ -219,21 +219,21 @@ static void a_second_process_gets_the_pid_of_the_first(void **state)
 static void network_file_systems_are_known(void **state)
 {
     (void)state;
-    assert_string_equal(store_dir_network_name(NFS_SUPER_MAGIC), "nfs");
-    assert_string_equal(store_dir_network_name(CIFS_SUPER_MAGIC), "cifs");
+    assert_string_equal(store_dir_network_fs_name(NFS_SUPER_MAGIC), "nfs");
+    assert_string_equal(store_dir_network_fs_name(CIFS_SUPER_MAGIC), "cifs");
     /* The kernel returns f_type as a signed long. */
-    assert_string_equal(store_dir_network_name((unsigned long)(int)0xFF534D42), "cifs");
-    assert_string_equal(store_dir_network_name(SMB2_SUPER_MAGIC), "smb2");
-    assert_string_equal(store_dir_network_name(V9FS_MAGIC), "9p");
-    assert_string_equal(store_dir_network_name(CEPH_SUPER_MAGIC), "ceph");
-    assert_string_equal(store_dir_network_name(AFS_SUPER_MAGIC), "afs");
-    assert_string_equal(store_dir_network_name(0x0bd00bd0), "lustre");
-    assert_null(store_dir_network_name(EXT4_SUPER_MAGIC));
-    assert_null(store_dir_network_name(TMPFS_MAGIC));
-    assert_null(store_dir_network_name(XFS_SUPER_MAGIC));
-    assert_null(store_dir_network_name(BTRFS_SUPER_MAGIC));
-    assert_null(store_dir_network_name(FUSE_SUPER_MAGIC));
-    assert_null(store_dir_network_name(0));
+    assert_string_equal(store_dir_network_fs_name((unsigned long)(int)0xFF534D42), "cifs");
+    assert_string_equal(store_dir_network_fs_name(SMB2_SUPER_MAGIC), "smb2");
+    assert_string_equal(store_dir_network_fs_name(V9FS_MAGIC), "9p");
+    assert_string_equal(store_dir_network_fs_name(CEPH_SUPER_MAGIC), "ceph");
+    assert_string_equal(store_dir_network_fs_name(AFS_SUPER_MAGIC), "afs");
+    assert_string_equal(store_dir_network_fs_name(0x0bd00bd0), "lustre");
+    assert_null(store_dir_network_fs_name(EXT4_SUPER_MAGIC));
+    assert_null(store_dir_network_fs_name(TMPFS_MAGIC));
+    assert_null(store_dir_network_fs_name(XFS_SUPER_MAGIC));
+    assert_null(store_dir_network_fs_name(BTRFS_SUPER_MAGIC));
+    assert_null(store_dir_network_fs_name(FUSE_SUPER_MAGIC));
+    assert_null(store_dir_network_fs_name(0));
 }
 
 #define WITH_DIR(test) cmocka_unit_test_setup_teardown(test, fixture_setup, fixture_teardown)

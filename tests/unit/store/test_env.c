@@ -64,7 +64,7 @@ static void named_records_survive(void **state)
     assert_int_equal(store_env_get(&env, txn, "hs", &value), 0);
     assert_int_equal(value.mv_size, 5);
     assert_memory_equal(value.mv_data, "three", 5);
-    assert_true(store_env_bytes(txn, env.named) > 0);
+    assert_true(store_env_database_bytes(txn, env.named_records_dbi) > 0);
     mdb_txn_abort(txn);
     store_env_close(&env);
 }

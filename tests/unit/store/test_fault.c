@@ -25,14 +25,14 @@
 static void codes_of_system_calls(void **state)
 {
     (void)state;
-    assert_int_equal(store_fault_code(ENOSPC, PLENTY), -RD_EDISK_FULL);
-    assert_int_equal(store_fault_code(EDQUOT, PLENTY), -RD_EDISK_FULL);
-    assert_int_equal(store_fault_code(EFBIG, PLENTY), -RD_EDISK);
-    assert_int_equal(store_fault_code(EINVAL, PLENTY), -RD_ECONFIG);
-    assert_int_equal(store_fault_code(EACCES, PLENTY), -RD_ECONFIG);
-    assert_int_equal(store_fault_code(EROFS, PLENTY), -RD_ECONFIG);
-    assert_int_equal(store_fault_code(ENOTDIR, PLENTY), -RD_ECONFIG);
-    assert_int_equal(store_fault_code(ENOMEM, PLENTY), -RD_ECONFIG);
+    assert_int_equal(store_fault_code_at_open(ENOSPC, PLENTY), -RD_EDISK_FULL);
+    assert_int_equal(store_fault_code_at_open(EDQUOT, PLENTY), -RD_EDISK_FULL);
+    assert_int_equal(store_fault_code_at_open(EFBIG, PLENTY), -RD_EDISK);
+    assert_int_equal(store_fault_code_at_open(EINVAL, PLENTY), -RD_ECONFIG);
+    assert_int_equal(store_fault_code_at_open(EACCES, PLENTY), -RD_ECONFIG);
+    assert_int_equal(store_fault_code_at_open(EROFS, PLENTY), -RD_ECONFIG);
+    assert_int_equal(store_fault_code_at_open(ENOTDIR, PLENTY), -RD_ECONFIG);
+    assert_int_equal(store_fault_code_at_open(ENOMEM, PLENTY), -RD_ECONFIG);
 }
 
 /* In a store that is open, no error is one of the configuration. */
@@ -54,10 +54,10 @@ static void codes_of_a_store_that_runs(void **state)
 static void eio_means_full_only_without_space(void **state)
 {
     (void)state;
-    assert_int_equal(store_fault_code(EIO, 0), -RD_EDISK_FULL);
-    assert_int_equal(store_fault_code(EIO, 1024 * 1024 - 1), -RD_EDISK_FULL);
-    assert_int_equal(store_fault_code(EIO, 1024 * 1024), -RD_EDISK);
-    assert_int_equal(store_fault_code(EIO, UINT64_MAX), -RD_EDISK);
+    assert_int_equal(store_fault_code_at_open(EIO, 0), -RD_EDISK_FULL);
+    assert_int_equal(store_fault_code_at_open(EIO, 1024 * 1024 - 1), -RD_EDISK_FULL);
+    assert_int_equal(store_fault_code_at_open(EIO, 1024 * 1024), -RD_EDISK);
+    assert_int_equal(store_fault_code_at_open(EIO, UINT64_MAX), -RD_EDISK);
 }
 
 static void codes_of_lmdb(void **state)
@@ -67,11 +67,11 @@ static void codes_of_lmdb(void **state)
                                   MDB_KEYEXIST};
     (void)state;
     for (size_t i = 0; i < sizeof corrupt / sizeof corrupt[0]; i++) {
-        assert_int_equal(store_fault_code(corrupt[i], PLENTY), -RD_ECORRUPT);
+        assert_int_equal(store_fault_code_at_open(corrupt[i], PLENTY), -RD_ECORRUPT);
     }
-    assert_int_equal(store_fault_code(MDB_MAP_FULL, 0), -RD_EMAP_FULL);
-    assert_int_equal(store_fault_code(MDB_PANIC, PLENTY), -RD_EDISK);
-    assert_int_equal(store_fault_code(MDB_TXN_FULL, PLENTY), -RD_EDISK);
+    assert_int_equal(store_fault_code_at_open(MDB_MAP_FULL, 0), -RD_EMAP_FULL);
+    assert_int_equal(store_fault_code_at_open(MDB_PANIC, PLENTY), -RD_EDISK);
+    assert_int_equal(store_fault_code_at_open(MDB_TXN_FULL, PLENTY), -RD_EDISK);
 }
 
 static void report_says_what_where_why_and_what_to_do(void **state)

@@ -66,15 +66,15 @@ static void an_empty_store_takes_another_id(void **state)
     config.id = FIXTURE_NODE + 1;
     assert_int_equal(store_open(&config, &s, &info), 0);
     store_close(s);
-    assert_true(info.created);
+    assert_true(info.is_new_store);
     /* Other nodes know the old store id under the old node id. */
-    assert_false(uuid_equal(&info.store, &first.store));
+    assert_false(uuid_equal(&info.store_id, &first.store_id));
     assert_int_equal(info.incarnation, 2);
     first = info;
     assert_int_equal(store_open(&config, &s, &info), 0); /* it stays so */
     store_close(s);
-    assert_false(info.created);
-    assert_true(uuid_equal(&info.store, &first.store));
+    assert_false(info.is_new_store);
+    assert_true(uuid_equal(&info.store_id, &first.store_id));
     fixture_fill(*state); /* with the id of the fixture again */
     assert_refused(&config, -RD_ECONFIG, "directory_id=7 config_id=8");
 }
@@ -82,9 +82,9 @@ static void an_empty_store_takes_another_id(void **state)
 static void a_store_with_data_keeps_its_id(void **state)
 {
     static const struct store_batch batches[] = {
-        {.seq = 1, .hard_set = true, .term = 1},
-        {.seq = 1, .hard_set = true, .term = 1, .vote = FIXTURE_NODE},
-        {.seq = 1, .hard_set = true, .cluster = {{1}}},
+        {.seq = 1, .has_hard_state = true, .term = 1},
+        {.seq = 1, .has_hard_state = true, .term = 1, .vote = FIXTURE_NODE},
+        {.seq = 1, .has_hard_state = true, .cluster = {{1}}},
     };
 
     for (size_t i = 0; i < sizeof batches / sizeof batches[0]; i++) {
@@ -189,12 +189,12 @@ static void an_interrupted_creation_is_completed(void **state)
             (void)fclose(fopen(file, "we"));
         }
         struct store *s = fixture_open(dir, &info);
-        assert_true(info.created);
-        assert_true(uuid_equal(&info.store, &first.store));
+        assert_true(info.is_new_store);
+        assert_true(uuid_equal(&info.store_id, &first.store_id));
         assert_int_equal(info.incarnation, 2);
         store_close(s);
         store_close(fixture_open(dir, &info));
-        assert_false(info.created);
+        assert_false(info.is_new_store);
     }
 }
 
@@ -208,7 +208,7 @@ static void an_unfinished_log_is_started_over(void **state)
     fixture_path(path, sizeof path, *state, "log/data.mdb");
     (void)fclose(fopen(path, "we"));
     store_close(fixture_open(*state, &info));
-    assert_true(info.created);
+    assert_true(info.is_new_store);
 }
 
 /* ---- Damaged records ---- */
@@ -402,7 +402,7 @@ static void the_last_version_is_remembered(void **state)
 
     fixture_fill(*state);
     store_close(fixture_open(*state, &info));
-    assert_string_equal(info.used_by, "0.0.1");
+    assert_string_equal(info.last_raftd_version, "0.0.1");
     assert_int_equal(info.format, STORE_FORMAT_MIN);
     config.version = "0.0.2";
     log_set_level(LOG_NOTICE);
@@ -414,13 +414,13 @@ static void the_last_version_is_remembered(void **state)
     assert_non_null(strstr(text, "another version of raftd used this data directory before "
                                  "before=0.0.1 now=0.0.2 format=1"));
     store_close(fixture_open(*state, &info));
-    assert_string_equal(info.used_by, "0.0.2");
+    assert_string_equal(info.last_raftd_version, "0.0.2");
     fixture_edit(*state, "log", flip_record, record); /* nothing depends on this record */
     store_close(fixture_open(*state, &info));
-    assert_string_equal(info.used_by, "");
+    assert_string_equal(info.last_raftd_version, "");
     fixture_edit(*state, "log", drop_record, record); /* as a raftd without this record left it */
     store_close(fixture_open(*state, &info));
-    assert_string_equal(info.used_by, "");
+    assert_string_equal(info.last_raftd_version, "");
 }
 
 #define WITH_DIR(test) cmocka_unit_test_setup_teardown(test, fixture_setup, fixture_teardown)

@@ -61,14 +61,14 @@ static void assert_check_finds(uint32_t format, uint32_t journal_entries)
     struct store_offline *o;
 
     assert_int_equal(store_offline_open(rig.dir, false, &o), 0);
-    const struct store_found found = *store_offline_found(o);
+    const struct store_offline_info found = *store_offline_get_info(o);
     store_offline_close(o);
     assert_int_equal(found.format, format);
     assert_int_equal(found.journal_entries, journal_entries);
     assert_int_equal(found.term, rig.story.term);
-    assert_int_equal(found.first, rig.story.base.index < log->count ? 1 : 0);
-    assert_int_equal(found.last, log->count);
-    assert_int_equal(found.last_chain, log->entries[log->count - 1].chain);
+    assert_int_equal(found.first_index, rig.story.base.index < log->count ? 1 : 0);
+    assert_int_equal(found.last_index, log->count);
+    assert_int_equal(found.last_chain_hash, log->entries[log->count - 1].chain_hash);
 }
 
 /* ---- Starts ---- */
@@ -295,7 +295,7 @@ static void check_verifies_the_chain_in_the_journal(void **state)
     (void)state;
     rig_start();
     const struct store_batch batch = rig_entry(10);
-    rig.story.log.entries[0].chain++;
+    rig.story.log.entries[0].chain_hash++;
     assert_true(rig_write(batch));
     rig_crash();
     assert_int_equal(store_offline_open(rig.dir, false, &o), -RD_ECORRUPT);
@@ -310,10 +310,10 @@ static void recover_continues_after_the_journal(void **state)
     (void)rig_entry(10);
     struct raft_entry *added = &rig.story.log.entries[2];
     added->type = RAFT_ENTRY_MEMBERSHIP;
-    added->chain = raft_chain_after(rig.story.log.entries[1].chain, added);
+    added->chain_hash = raft_next_chain_hash(rig.story.log.entries[1].chain_hash, added);
     assert_int_equal(store_offline_open(rig.dir, true, &o), 0);
     const struct store_checkpoint snapshot = {
-        .applied.at = {.term = added->term, .membership = added->data}};
+        .applied.last_entry = {.term = added->term, .membership = added->data}};
     assert_int_equal(store_offline_replace_log(o, &snapshot), 0);
     (void)rig_trim(3);
     store_offline_close(o);

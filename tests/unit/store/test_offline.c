@@ -41,22 +41,22 @@ static void a_valid_store_is_described(void **state)
 
     fixture_fill(dir);
     struct store_offline *o = open_sound(dir, false);
-    const struct store_found *f = store_offline_found(o);
+    const struct store_offline_info *f = store_offline_get_info(o);
     assert_int_equal(f->id, fixture_config(dir).id);
-    assert_int_equal(f->first, 1);
-    assert_int_equal(f->last, 1);
+    assert_int_equal(f->first_index, 1);
+    assert_int_equal(f->last_index, 1);
     assert_int_equal(f->last_term, 1);
     assert_int_equal(f->term, 1);
-    assert_int_equal(f->base.index, 0);
-    assert_int_equal(f->applied.at.index, 0);
-    assert_int_equal(f->state_code, 0);
-    assert_true(uuid_is_set(&f->store));
-    assert_true(f->last_chain != 0);
+    assert_int_equal(f->log_base.index, 0);
+    assert_int_equal(f->applied.last_entry.index, 0);
+    assert_int_equal(f->state_error, 0);
+    assert_true(uuid_is_set(&f->store_id));
+    assert_true(f->last_chain_hash != 0);
     uint64_t incarnation = f->incarnation;
     store_offline_close(o);
     /* Reading is not a start, so nothing was counted. */
     o = open_sound(dir, false);
-    assert_int_equal(store_offline_found(o)->incarnation, incarnation);
+    assert_int_equal(store_offline_get_info(o)->incarnation, incarnation);
     store_offline_close(o);
 }
 
@@ -131,12 +131,12 @@ static void checkpoint(struct store *s, const struct store_applied *mark)
     const struct store_row row = {.key = "k", .key_size = 1, .value = "v", .value_size = 1};
     struct pollfd ready = {.fd = store_state_event_fd(s), .events = POLLIN};
     const struct store_checkpoint f = {
-        .replaces_all = true, .rows = &row, .rows_count = 1, .applied = *mark};
+        .replaces_all_rows = true, .rows = &row, .rows_count = 1, .applied = *mark};
     int code;
 
     store_state_submit(s, &f);
     assert_int_equal(poll(&ready, 1, 10000), 1);
-    assert_true(store_state_completed(s, &code));
+    assert_true(store_state_take_result(s, &code));
     assert_int_equal(code, 0);
 }
 
@@ -151,14 +151,15 @@ static uint64_t fill(const char *dir, struct store_applied mark, bool right_chai
     fixture_log_add(&log, 1, 0, 1);
     log.entries[0].type = RAFT_ENTRY_MEMBERSHIP;
     log.entries[0].data = blob_copy("who", 3);
-    log.entries[0].chain = raft_chain_after(0, &log.entries[0]);
+    log.entries[0].chain_hash = raft_next_chain_hash(0, &log.entries[0]);
     fixture_log_add(&log, 1, 10, 2);
     fixture_log_add(&log, 1, 10, 3);
     struct store_batch batch = fixture_batch(&log, 1, 1);
     fixture_write(s, &batch);
-    mark.at.chain = mark.at.index == 2 && right_chain ? log.entries[1].chain : 77;
+    mark.last_entry.chain_hash =
+        mark.last_entry.index == 2 && right_chain ? log.entries[1].chain_hash : 77;
     checkpoint(s, &mark);
-    uint64_t chain = log.entries[2].chain;
+    uint64_t chain = log.entries[2].chain_hash;
     store_close(s);
     fixture_log_done(&log);
     return chain;
@@ -177,20 +178,21 @@ static int count_row(void *arg, const void *key, size_t key_size, const void *va
 
 static void mark_membership_and_rows_are_found(void **state)
 {
-    const struct store_applied mark = {.at = {.index = 2, .term = 1}, .revision = 9, .digest = 8};
+    const struct store_applied mark = {
+        .last_entry = {.index = 2, .term = 1}, .revision = 9, .digest = 8};
     uint32_t rows = 0;
 
     uint64_t chain = fill(*state, mark, true);
     struct store_offline *o = open_sound(*state, false);
-    const struct store_found *f = store_offline_found(o);
-    assert_int_equal(f->state_code, 0);
-    assert_int_equal(f->applied.at.index, 2);
+    const struct store_offline_info *f = store_offline_get_info(o);
+    assert_int_equal(f->state_error, 0);
+    assert_int_equal(f->applied.last_entry.index, 2);
     assert_int_equal(f->applied.revision, 9);
     assert_int_equal(f->applied.digest, 8);
     assert_int_equal(f->membership_index, 1);
     assert_memory_equal(f->membership->data, "who", 3);
-    assert_true(f->last_chain == chain);
-    assert_int_equal(store_offline_rows(o, count_row, &rows), 0);
+    assert_true(f->last_chain_hash == chain);
+    assert_int_equal(store_offline_each_row(o, count_row, &rows), 0);
     assert_int_equal(rows, 1);
     store_offline_close(o);
 }
@@ -200,25 +202,25 @@ static void assert_misfit(const char *dir, const char *why)
     fixture_capture_begin();
     struct store_offline *o = open_sound(dir, false);
     assert_non_null(strstr(fixture_capture_end(), why));
-    assert_int_equal(store_offline_found(o)->state_code, -RD_ECORRUPT);
+    assert_int_equal(store_offline_get_info(o)->state_error, -RD_ECORRUPT);
     store_offline_close(o);
 }
 
 static void a_mark_of_another_chain_is_found(void **state)
 {
-    fill(*state, (struct store_applied){.at = {.index = 2, .term = 1}}, false);
+    fill(*state, (struct store_applied){.last_entry = {.index = 2, .term = 1}}, false);
     assert_misfit(*state, "the entry there has another chain");
 }
 
 static void a_mark_ahead_of_the_log_is_found(void **state)
 {
-    fill(*state, (struct store_applied){.at = {.index = 9, .term = 1}}, false);
+    fill(*state, (struct store_applied){.last_entry = {.index = 9, .term = 1}}, false);
     assert_misfit(*state, "the log holds no such entry");
 }
 
 static void a_mark_of_another_term_is_found(void **state)
 {
-    fill(*state, (struct store_applied){.at = {.index = 2, .term = 3}}, false);
+    fill(*state, (struct store_applied){.last_entry = {.index = 2, .term = 3}}, false);
     assert_misfit(*state, "the log holds no such entry");
 }
 
@@ -227,22 +229,22 @@ static void a_mark_of_another_term_is_found(void **state)
 static void assert_replaced(const char *dir, raft_index last)
 {
     struct store_offline *o = open_sound(dir, false);
-    const struct store_found *f = store_offline_found(o);
+    const struct store_offline_info *f = store_offline_get_info(o);
 
     assert_int_equal(f->term, 1001);
     assert_int_equal(f->vote, FIXTURE_NODE);
-    assert_int_equal(f->first, 0);
-    assert_int_equal(f->applied.at.index, last);
+    assert_int_equal(f->first_index, 0);
+    assert_int_equal(f->applied.last_entry.index, last);
     assert_int_equal(f->applied.revision, 5000);
-    assert_int_equal(f->last, last);
+    assert_int_equal(f->last_index, last);
     assert_int_equal(f->last_term, 1001);
     assert_int_equal(f->membership_index, last);
     assert_memory_equal(f->membership->data, "new", 3);
-    assert_int_equal(f->state_code, 0);
+    assert_int_equal(f->state_error, 0);
     store_offline_close(o);
     struct store_info info;
     struct store *s = fixture_open(dir, &info); /* raftd accepts it */
-    assert_int_equal(info.last, last);
+    assert_int_equal(info.last_index, last);
     assert_int_equal(info.term, 1001);
     store_close(s);
 }
@@ -252,7 +254,7 @@ static void replace_log(const char *dir)
     struct store_offline *o = open_sound(dir, true);
     struct blob *membership = blob_copy("new", 3);
     const struct store_checkpoint state = {
-        .applied = {.at = {.term = 1001, .membership = membership}, .revision = 5000}};
+        .applied = {.last_entry = {.term = 1001, .membership = membership}, .revision = 5000}};
 
     assert_int_equal(store_offline_replace_log(o, &state), 0);
     blob_unref(membership);
@@ -261,7 +263,7 @@ static void replace_log(const char *dir)
 
 static void a_membership_is_added(void **state)
 {
-    fill(*state, (struct store_applied){.at = {.index = 2, .term = 1}}, true);
+    fill(*state, (struct store_applied){.last_entry = {.index = 2, .term = 1}}, true);
     replace_log(*state);
     assert_replaced(*state, 4);
 }
@@ -273,17 +275,17 @@ static void after_a_snapshot_the_log_begins_there(void **state)
 
     fill(*state,
          (struct store_applied){
-             .at = {.index = 9, .term = 1, .membership_index = 8, .membership = membership},
-             .installed = true},
+             .last_entry = {.index = 9, .term = 1, .membership_index = 8, .membership = membership},
+             .is_from_snapshot = true},
          false);
     blob_unref(membership);
     struct store_offline *o = open_sound(*state, false);
-    const struct store_found *f = store_offline_found(o);
-    assert_int_equal(f->state_code, 0);
-    assert_int_equal(f->first, 0);
-    assert_int_equal(f->last, 9);
-    assert_int_equal(f->base.index, 9);
-    assert_int_equal(f->last_chain, 77);
+    const struct store_offline_info *f = store_offline_get_info(o);
+    assert_int_equal(f->state_error, 0);
+    assert_int_equal(f->first_index, 0);
+    assert_int_equal(f->last_index, 9);
+    assert_int_equal(f->log_base.index, 9);
+    assert_int_equal(f->last_chain_hash, 77);
     assert_int_equal(f->membership_index, 8);
     assert_memory_equal(f->membership->data, "who2", 4);
     store_offline_close(o);

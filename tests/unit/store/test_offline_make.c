@@ -55,10 +55,10 @@ static int make(const char *dir)
     const struct store_initial_data b = {
         .id = FIXTURE_NODE,
         .cluster = {{1, 2, 3}},
-        .applied = {.at = {.index = 40, .term = 6, .chain = 5, .membership_index = 40},
+        .applied = {.last_entry = {.index = 40, .term = 6, .chain_hash = 5, .membership_index = 40},
                     .revision = 30,
                     .digest = 4},
-        .membership = membership_of,
+        .make_membership = membership_of,
         .next_rows = next_row,
         .arg = &given};
 
@@ -83,27 +83,27 @@ static void assert_made(const char *dir)
 
     assert_false(exists(dir, "UNFINISHED"));
     assert_int_equal(store_offline_open(dir, false, &o), 0);
-    const struct store_found *f = store_offline_found(o);
+    const struct store_offline_info *f = store_offline_get_info(o);
     assert_int_equal(f->id, FIXTURE_NODE);
-    assert_int_equal(f->cluster.bytes[1], 2);
+    assert_int_equal(f->cluster_id.bytes[1], 2);
     assert_int_equal(f->term, 6);
     assert_int_equal(f->vote, FIXTURE_NODE);
-    assert_int_equal(f->base.index, 40);
-    assert_int_equal(f->base.term, 6);
-    assert_int_equal(f->base.chain, 5);
-    assert_int_equal(f->last, 40);
-    assert_int_equal(f->first, 0);
+    assert_int_equal(f->log_base.index, 40);
+    assert_int_equal(f->log_base.term, 6);
+    assert_int_equal(f->log_base.chain_hash, 5);
+    assert_int_equal(f->last_index, 40);
+    assert_int_equal(f->first_index, 0);
     assert_int_equal(f->membership_index, 40);
-    assert_memory_equal(f->membership->data, f->store.bytes, sizeof f->store.bytes);
-    assert_int_equal(f->state_code, 0);
+    assert_memory_equal(f->membership->data, f->store_id.bytes, sizeof f->store_id.bytes);
+    assert_int_equal(f->state_error, 0);
     assert_int_equal(f->applied.revision, 30);
     assert_int_equal(f->applied.digest, 4);
-    assert_int_equal(store_offline_rows(o, count_row, &rows), 0);
+    assert_int_equal(store_offline_each_row(o, count_row, &rows), 0);
     assert_int_equal(rows, 2);
     store_offline_close(o);
     struct store_info info;
     struct store *s = fixture_open(dir, &info); /* raftd accepts it */
-    assert_int_equal(info.base.index, 40);
+    assert_int_equal(info.log_base.index, 40);
     store_close(s);
 }
 
@@ -147,7 +147,7 @@ static void a_directory_with_files_is_refused_and_unchanged(void **state)
     assert_not_empty(*state, "found=");
     struct store_info info;
     struct store *s = fixture_open(*state, &info);
-    assert_int_equal(info.last, 1);
+    assert_int_equal(info.last_index, 1);
     store_close(s);
 }
 
@@ -157,7 +157,7 @@ static void leave_unfinished(const char *dir, const char *what)
     struct store_dir d;
 
     assert_int_equal(store_dir_open(dir, &d), 0);
-    assert_int_equal(store_unfinished_begin(&d, what, FIXTURE_NODE), 0);
+    assert_int_equal(store_unfinished_set_flag(&d, what, FIXTURE_NODE), 0);
     store_dir_close(&d);
 }
 
@@ -217,8 +217,8 @@ static struct uuid store_of(const char *dir)
     struct store_offline *o;
 
     assert_int_equal(store_offline_open(dir, false, &o), 0);
-    const struct store_found *f = store_offline_found(o);
-    struct uuid store = f->store;
+    const struct store_offline_info *f = store_offline_get_info(o);
+    struct uuid store = f->store_id;
     assert_int_equal(f->id, FIXTURE_NODE);
     store_offline_close(o);
     return store;
@@ -236,7 +236,7 @@ static void assert_reset(const char *dir, const struct uuid *before)
     struct store_info info;
     struct store *s = fixture_open(dir, &info);
     assert_int_equal(info.term, 0);
-    assert_int_equal(info.last, 0);
+    assert_int_equal(info.last_index, 0);
     store_close(s);
 }
 

@@ -128,9 +128,9 @@ static int take_step(void *arg, const struct store_progress *step)
     struct told *t = arg;
 
     assert_true(step->done <= step->total);
-    if (t->kinds == 0 || strcmp(t->what[t->kinds - 1], step->what) != 0) {
+    if (t->kinds == 0 || strcmp(t->what[t->kinds - 1], step->activity) != 0) {
         assert_true(t->kinds < 8);
-        (void)snprintf(t->what[t->kinds++], sizeof t->what[0], "%s", step->what);
+        (void)snprintf(t->what[t->kinds++], sizeof t->what[0], "%s", step->activity);
     }
     return ++t->calls == t->end_at ? -RD_EINVALID : 0;
 }
@@ -156,7 +156,7 @@ static int ignore_row(void *arg, const void *key, size_t key_size, const void *v
 /* Everything that a start reads. */
 static int start(const char *dir)
 {
-    static const struct raft_point nothing;
+    static const struct raft_log_point nothing;
     const struct store_config config = fixture_config(dir);
     struct store_info info;
     struct store_applied mark = {0};
@@ -168,9 +168,9 @@ static int start(const char *dir)
     }
     code = store_state_load(s, ignore_row, NULL, &mark);
     if (code == 0) {
-        code = store_verify(s, &nothing, ignore_entry, NULL, &info);
+        code = store_verify_log(s, &nothing, ignore_entry, NULL, &info);
     }
-    raft_point_done(&mark.at);
+    raft_point_done(&mark.last_entry);
     store_close(s);
     return code;
 }
@@ -179,7 +179,7 @@ static void put_rows(const char *dir)
 {
     static const struct store_row rows[] = {{"a", 1, "1", 1, false}, {"b", 1, "2", 1, false}};
     const struct store_checkpoint checkpoint = {
-        .rows = rows, .rows_count = 2, .applied = {.at = {.index = 1, .term = 1}}};
+        .rows = rows, .rows_count = 2, .applied = {.last_entry = {.index = 1, .term = 1}}};
     struct store_info info;
     struct store *s = fixture_open(dir, &info);
 
@@ -194,7 +194,7 @@ static void a_start_can_be_stopped_at_each_step(void **state)
 
     fixture_fill(*state);
     put_rows(*state);
-    store_set_progress(take_step, &whole);
+    store_set_progress_callback(take_step, &whole);
     assert_int_equal(start(*state), 0);
     assert_string_equal(whole.what[0], "reading the data");
     assert_string_equal(whole.what[1], "verifying the pages of the data");
@@ -202,7 +202,7 @@ static void a_start_can_be_stopped_at_each_step(void **state)
     assert_string_equal(whole.what[whole.kinds - 1], "verifying the log");
     for (unsigned i = 1; i <= whole.calls; i++) {
         struct told t = {.end_at = i};
-        store_set_progress(take_step, &t);
+        store_set_progress_callback(take_step, &t);
         fixture_capture_begin();
         int code = start(*state);
         const char *text = fixture_capture_end();
@@ -210,7 +210,7 @@ static void a_start_can_be_stopped_at_each_step(void **state)
         assert_null(strstr(text, " error "));
         assert_int_equal(t.calls, i); /* nothing was read afterwards */
     }
-    store_set_progress(NULL, NULL);
+    store_set_progress_callback(NULL, NULL);
     assert_int_equal(start(*state), 0);
 }
 

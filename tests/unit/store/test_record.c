@@ -13,9 +13,9 @@
 #include "store/record.h"
 
 static const struct store_identity an_identity = {.format = 1,
-                                                  .id = 0x01020304,
+                                                  .node_id = 0x01020304,
                                                   .created_ms = 0x1122334455667788,
-                                                  .store = {.bytes = {0xaa, 0xbb}}};
+                                                  .store_id = {.bytes = {0xaa, 0xbb}}};
 static const struct store_hard_state a_hard = {.cluster = {.bytes = {0xcc}},
                                                .term = 0x0102030405060708,
                                                .vote = 0xfffffffe,
@@ -34,7 +34,7 @@ static void bytes_of_named_records_are_fixed(void **state)
     (void)state;
     store_record_put_identity(&an_identity, identity);
     assert_memory_equal(identity + 4, identity_rest, sizeof identity_rest);
-    store_record_put_hard(&a_hard, hard);
+    store_record_put_hard_state(&a_hard, hard);
     assert_memory_equal(hard + 4, hard_rest, sizeof hard_rest);
     static const uint8_t loyal[] = {0xf4, 1, 0, 0};
     assert_memory_equal(hard + STORE_HARD_SIZE - 4, loyal, sizeof loyal);
@@ -46,10 +46,11 @@ static void a_position_has_fixed_bytes_and_is_verified(void **state)
 {
     static const uint8_t fixed[] = {113, 223, 200, 37, 0, 1, 0, 0, 8, 7, 6, 5, 4, 3, 2, 1,
                                     255, 0,   0,   0,  0, 0, 0, 0, 9, 0, 0, 0, 0, 0, 0, 0};
-    static const struct store_position position = {256, 255, 0x0102030405060708, 9};
-    static const struct store_position impossible[] = {{0, 0, 2, 1}, {4, 4, 2, 1}, {4, 0, 2, 2}};
+    static const struct store_journal_position position = {256, 255, 0x0102030405060708, 9};
+    static const struct store_journal_position impossible[] = {
+        {0, 0, 2, 1}, {4, 4, 2, 1}, {4, 0, 2, 2}};
     uint8_t record[STORE_POSITION_SIZE];
-    struct store_position out;
+    struct store_journal_position out;
 
     (void)state;
     store_record_put_position(&position, record);
@@ -79,14 +80,14 @@ static void named_records_come_back(void **state)
     store_record_put_identity(&an_identity, bytes);
     assert_null(store_record_get_identity(bytes, STORE_IDENTITY_SIZE, &identity));
     assert_true(store_record_same_identity(&identity, &an_identity));
-    store_record_put_hard(&a_hard, bytes);
-    assert_null(store_record_get_hard(bytes, STORE_HARD_SIZE, &hard));
+    store_record_put_hard_state(&a_hard, bytes);
+    assert_null(store_record_get_hard_state(bytes, STORE_HARD_SIZE, &hard));
     assert_int_equal(hard.term, a_hard.term);
     assert_int_equal(hard.vote, a_hard.vote);
     assert_int_equal(hard.loyal_ms, a_hard.loyal_ms);
     assert_true(uuid_equal(&hard.cluster, &a_hard.cluster));
-    store_record_put_boot(UINT64_MAX - 1, bytes);
-    assert_null(store_record_get_boot(bytes, STORE_BOOT_SIZE, &incarnation));
+    store_record_put_start_count(UINT64_MAX - 1, bytes);
+    assert_null(store_record_get_start_count(bytes, STORE_BOOT_SIZE, &incarnation));
     assert_true(incarnation == UINT64_MAX - 1);
 }
 
@@ -95,13 +96,13 @@ static void identities_differ_in_each_part(void **state)
     struct store_identity other = an_identity;
 
     (void)state;
-    other.id++;
+    other.node_id++;
     assert_false(store_record_same_identity(&other, &an_identity));
     other = an_identity;
     other.created_ms++;
     assert_false(store_record_same_identity(&other, &an_identity));
     other = an_identity;
-    other.store.bytes[15] ^= 1;
+    other.store_id.bytes[15] ^= 1;
     assert_false(store_record_same_identity(&other, &an_identity));
 }
 
@@ -117,9 +118,9 @@ static const char *read_any(int kind, const void *data, size_t size)
     case 0:
         return store_record_get_identity(data, size, &identity);
     case 1:
-        return store_record_get_hard(data, size, &hard);
+        return store_record_get_hard_state(data, size, &hard);
     case 2:
-        return store_record_get_boot(data, size, &incarnation);
+        return store_record_get_start_count(data, size, &incarnation);
     default:
         return store_record_get_entry(9, data, size, &view);
     }
@@ -137,11 +138,11 @@ static size_t make_any(int kind, uint8_t *out)
         size = STORE_IDENTITY_SIZE;
         break;
     case 1:
-        store_record_put_hard(&a_hard, out);
+        store_record_put_hard_state(&a_hard, out);
         size = STORE_HARD_SIZE;
         break;
     case 2:
-        store_record_put_boot(5, out);
+        store_record_put_start_count(5, out);
         size = STORE_BOOT_SIZE;
         break;
     default:
@@ -202,9 +203,9 @@ static void invalid_records_with_a_right_checksum_are_refused(void **state)
     reseal("fmt", bytes, STORE_IDENTITY_SIZE);
     assert_string_equal(read_any(0, bytes, STORE_IDENTITY_SIZE),
                         "the format is of another version of raftd");
-    assert_int_equal(store_record_format(bytes, STORE_IDENTITY_SIZE), STORE_FORMAT + 1);
+    assert_int_equal(store_record_get_format(bytes, STORE_IDENTITY_SIZE), STORE_FORMAT + 1);
     bytes[9] ^= 1;
-    assert_int_equal(store_record_format(bytes, STORE_IDENTITY_SIZE), 0);
+    assert_int_equal(store_record_get_format(bytes, STORE_IDENTITY_SIZE), 0);
     bytes[9] ^= 1;
     bytes[4] = 1;
     static const char *const names[] = {"fmt", "hs", "boot"};
@@ -213,9 +214,10 @@ static void invalid_records_with_a_right_checksum_are_refused(void **state)
         assert_string_equal(read_any(kind, bytes, 48), "record has the wrong size");
     }
     /* A record under the name of another one. */
-    store_record_put_hard(&a_hard, bytes);
+    store_record_put_hard_state(&a_hard, bytes);
     reseal("boot", bytes, STORE_HARD_SIZE);
-    assert_string_equal(store_record_get_hard(bytes, STORE_HARD_SIZE, &hard), "checksum differs");
+    assert_string_equal(store_record_get_hard_state(bytes, STORE_HARD_SIZE, &hard),
+                        "checksum differs");
 }
 
 static void reseal_entry(raft_index index, uint8_t *bytes, size_t size)
@@ -240,7 +242,8 @@ static void entries_come_back(void **state)
         struct store_entry_view view;
         store_record_put_entry(e, bytes);
         assert_null(store_record_get_entry(e->index, bytes, store_record_entry_size(e), &view));
-        assert_true(view.term == e->term && view.chain == e->chain && view.type == e->type);
+        assert_true(view.term == e->term && view.chain_hash == e->chain_hash &&
+                    view.type == e->type);
         assert_int_equal(view.payload_size, e->data ? 3 : 0);
         assert_memory_equal(view.payload, "abc", view.payload_size);
         assert_non_null(
@@ -269,14 +272,14 @@ static void unknown_entries_are_refused(void **state)
 
 /* ---- Points ---- */
 
-static struct raft_point a_point(const char *membership)
+static struct raft_log_point a_point(const char *membership)
 {
-    return (struct raft_point){.index = 0x0102,
-                               .term = 3,
-                               .chain = 0x1122334455667788,
-                               .membership_index = 0x0101,
-                               .membership =
-                                   membership ? blob_copy(membership, strlen(membership)) : NULL};
+    return (struct raft_log_point){
+        .index = 0x0102,
+        .term = 3,
+        .chain_hash = 0x1122334455667788,
+        .membership_index = 0x0101,
+        .membership = membership ? blob_copy(membership, strlen(membership)) : NULL};
 }
 
 static void the_beginning_of_the_log_comes_back(void **state)
@@ -284,8 +287,8 @@ static void the_beginning_of_the_log_comes_back(void **state)
     static const uint8_t rest[] = {0,    0,    0, 0, 2, 1, 0, 0,    0,    0,    0,    0,    3,
                                    0,    0,    0, 0, 0, 0, 0, 0x88, 0x77, 0x66, 0x55, 0x44, 0x33,
                                    0x22, 0x11, 1, 1, 0, 0, 0, 0,    0,    0,    'm',  'e'};
-    struct raft_point p = a_point("me");
-    struct raft_point got;
+    struct raft_log_point p = a_point("me");
+    struct raft_log_point got;
     struct buf out = BUF_INIT;
 
     (void)state;
@@ -295,7 +298,7 @@ static void the_beginning_of_the_log_comes_back(void **state)
     assert_null(store_record_get_base(out.data, out.size, &got));
     assert_int_equal(got.index, p.index);
     assert_int_equal(got.term, p.term);
-    assert_true(got.chain == p.chain);
+    assert_true(got.chain_hash == p.chain_hash);
     assert_int_equal(got.membership_index, p.membership_index);
     assert_int_equal(got.membership->size, 2);
     assert_memory_equal(got.membership->data, "me", 2);
@@ -310,8 +313,10 @@ static void the_beginning_of_the_log_comes_back(void **state)
 
 static void a_mark_comes_back(void **state)
 {
-    struct store_applied mark = {
-        .at = a_point("members"), .revision = 5, .digest = UINT64_MAX, .installed = true};
+    struct store_applied mark = {.last_entry = a_point("members"),
+                                 .revision = 5,
+                                 .digest = UINT64_MAX,
+                                 .is_from_snapshot = true};
     struct store_applied got;
     struct buf out = BUF_INIT;
 
@@ -319,15 +324,15 @@ static void a_mark_comes_back(void **state)
     for (int i = 0; i < 2; i++) {
         store_record_put_applied(&mark, &out);
         assert_null(store_record_get_applied(out.data, out.size, &got));
-        assert_int_equal(got.at.index, mark.at.index);
-        assert_memory_equal(got.at.membership->data, "members", 7);
+        assert_int_equal(got.last_entry.index, mark.last_entry.index);
+        assert_memory_equal(got.last_entry.membership->data, "members", 7);
         assert_int_equal(got.revision, 5);
         assert_true(got.digest == UINT64_MAX);
-        assert_int_equal(got.installed, mark.installed);
-        raft_point_done(&got.at);
-        mark.installed = false;
+        assert_int_equal(got.is_from_snapshot, mark.is_from_snapshot);
+        raft_point_done(&got.last_entry);
+        mark.is_from_snapshot = false;
     }
-    raft_point_done(&mark.at);
+    raft_point_done(&mark.last_entry);
     buf_done(&out);
 }
 
@@ -336,7 +341,7 @@ static bool is_refused(bool mark, const struct buf *record, size_t size)
 {
     uint8_t *copy = mem_dup(record->data, size ? size : 1); /* a copy of exactly this size */
     struct store_applied m;
-    struct raft_point p;
+    struct raft_log_point p;
     const char *why =
         mark ? store_record_get_applied(copy, size, &m) : store_record_get_base(copy, size, &p);
 
@@ -346,11 +351,11 @@ static bool is_refused(bool mark, const struct buf *record, size_t size)
 
 static void damaged_points_are_refused(void **state)
 {
-    struct store_applied mark = {.at = a_point("members"), .revision = 5};
+    struct store_applied mark = {.last_entry = a_point("members"), .revision = 5};
     struct buf records[2] = {BUF_INIT, BUF_INIT};
 
     (void)state;
-    store_record_put_base(&mark.at, &records[0]);
+    store_record_put_base(&mark.last_entry, &records[0]);
     store_record_put_applied(&mark, &records[1]);
     for (int i = 0; i < 2; i++) {
         struct buf *r = &records[i];
@@ -364,14 +369,14 @@ static void damaged_points_are_refused(void **state)
         }
         assert_true(is_refused(i == 0, r, r->size)); /* one does not pass for the other */
     }
-    raft_point_done(&mark.at);
+    raft_point_done(&mark.last_entry);
     buf_done(&records[0]);
     buf_done(&records[1]);
 }
 
 static void impossible_points_are_refused(void **state)
 {
-    struct raft_point p = a_point(NULL);
+    struct raft_log_point p = a_point(NULL);
     struct buf out = BUF_INIT;
 
     (void)state;

@@ -18,12 +18,12 @@
 static void the_step_is_a_part_of_a_small_file_system(void **state)
 {
     (void)state;
-    assert_int_equal(store_reserve_step(UINT64_MAX), 64 * MIB);
-    assert_int_equal(store_reserve_step(1024 * MIB), 64 * MIB);
-    assert_int_equal(store_reserve_step(512 * MIB), 32 * MIB);
-    assert_int_equal(store_reserve_step(32 * MIB), 2 * MIB);
-    assert_int_equal(store_reserve_step(100000), 4096);
-    assert_int_equal(store_reserve_step(0), 0);
+    assert_int_equal(store_reserve_step_bytes(UINT64_MAX), 64 * MIB);
+    assert_int_equal(store_reserve_step_bytes(1024 * MIB), 64 * MIB);
+    assert_int_equal(store_reserve_step_bytes(512 * MIB), 32 * MIB);
+    assert_int_equal(store_reserve_step_bytes(32 * MIB), 2 * MIB);
+    assert_int_equal(store_reserve_step_bytes(100000), 4096);
+    assert_int_equal(store_reserve_step_bytes(0), 0);
 }
 
 static void it_is_extended_when_half_is_used(void **state)
@@ -31,14 +31,14 @@ static void it_is_extended_when_half_is_used(void **state)
     (void)state;
     const uint64_t step = 64 * MIB, limit = 1024 * MIB;
 
-    assert_int_equal(store_reserve_target(0, 0, step, limit, false), step);
-    assert_int_equal(store_reserve_target(1 * MIB, 65 * MIB, step, limit, false), 0);
-    assert_int_equal(store_reserve_target(33 * MIB, 65 * MIB, step, limit, false), 0);
-    assert_int_equal(store_reserve_target(33 * MIB + 1, 65 * MIB, step, limit, false),
+    assert_int_equal(store_reserve_target_end(0, 0, step, limit, false), step);
+    assert_int_equal(store_reserve_target_end(1 * MIB, 65 * MIB, step, limit, false), 0);
+    assert_int_equal(store_reserve_target_end(33 * MIB, 65 * MIB, step, limit, false), 0);
+    assert_int_equal(store_reserve_target_end(33 * MIB + 1, 65 * MIB, step, limit, false),
                      97 * MIB + 1);
     /* A low reservation needs the whole step to recover. */
-    assert_int_equal(store_reserve_target(33 * MIB, 65 * MIB, step, limit, true), 97 * MIB);
-    assert_int_equal(store_reserve_target(33 * MIB, 97 * MIB, step, limit, true), 0);
+    assert_int_equal(store_reserve_target_end(33 * MIB, 65 * MIB, step, limit, true), 97 * MIB);
+    assert_int_equal(store_reserve_target_end(33 * MIB, 97 * MIB, step, limit, true), 0);
 }
 
 static void nothing_is_reserved_beyond_the_map(void **state)
@@ -46,10 +46,10 @@ static void nothing_is_reserved_beyond_the_map(void **state)
     (void)state;
     const uint64_t step = 64 * MIB;
 
-    assert_int_equal(store_reserve_target(0, 0, step, 16 * MIB, false), 16 * MIB);
-    assert_int_equal(store_reserve_target(10 * MIB, 16 * MIB, step, 16 * MIB, false), 0);
-    assert_int_equal(store_reserve_target(10 * MIB, 16 * MIB, step, 16 * MIB, true), 0);
-    assert_int_equal(store_reserve_target(16 * MIB, 16 * MIB, step, 16 * MIB, true), 0);
+    assert_int_equal(store_reserve_target_end(0, 0, step, 16 * MIB, false), 16 * MIB);
+    assert_int_equal(store_reserve_target_end(10 * MIB, 16 * MIB, step, 16 * MIB, false), 0);
+    assert_int_equal(store_reserve_target_end(10 * MIB, 16 * MIB, step, 16 * MIB, true), 0);
+    assert_int_equal(store_reserve_target_end(16 * MIB, 16 * MIB, step, 16 * MIB, true), 0);
 }
 
 static struct store_space_need need_of(uint64_t size)
@@ -63,16 +63,16 @@ static struct store_space_need need_of(uint64_t size)
 static void large_records_take_whole_pages(void **state)
 {
     (void)state;
-    assert_in_range(need_of(0).pages_bytes, 1, 512);
-    assert_in_range(need_of(900).pages_bytes, 900, 2 * 1100);
-    assert_int_equal(need_of(900).bytes, 0);
+    assert_in_range(need_of(0).single_page_bytes, 1, 512);
+    assert_in_range(need_of(900).single_page_bytes, 900, 2 * 1100);
+    assert_int_equal(need_of(900).contiguous_bytes, 0);
     for (uint64_t size = 1000; size < 20000; size += 7) {
-        assert_in_range(need_of(size).bytes, size + 16, size + 2 * 4096);
-        assert_in_range(need_of(size).pages_bytes, 1, 256);
+        assert_in_range(need_of(size).contiguous_bytes, size + 16, size + 2 * 4096);
+        assert_in_range(need_of(size).single_page_bytes, 1, 256);
     }
     /* An overflow page also has a header. */
-    assert_true(need_of(4096 - 16).bytes >= 4096);
-    assert_true(need_of(4096).bytes >= 2 * 4096);
+    assert_true(need_of(4096 - 16).contiguous_bytes >= 4096);
+    assert_true(need_of(4096).contiguous_bytes >= 2 * 4096);
 }
 
 static uint64_t allocated(const char *dir)
@@ -96,24 +96,25 @@ static void blocks_are_allocated_ahead_of_the_file(void **state)
     fixture_fill(*state);
     assert_int_equal(store_env_open(*state, "log", FIXTURE_MAP_SIZE, &env), 0);
     store_reserve_init(&r, &env);
-    store_reserve_get(&r, &now);
-    assert_false(now.low);
+    store_reserve_get_state(&r, &now);
+    assert_false(now.is_space_low);
     assert_int_equal(store_reserve_refill(&r, &news), 0);
-    store_reserve_get(&r, &now);
-    assert_false(now.low || news);
+    store_reserve_get_state(&r, &now);
+    assert_false(now.is_space_low || news);
     assert_true(now.wanted_bytes > 0 && now.wanted_bytes <= 64 * MIB);
-    assert_true(now.ahead_bytes == now.wanted_bytes && now.free_bytes > 0);
-    if (!r.only_measures) {
+    assert_true(now.reserved_ahead_bytes == now.wanted_bytes && now.free_bytes > 0);
+    if (!r.cannot_preallocate) {
         assert_true(allocated(*state) >= now.wanted_bytes);
     }
     /* A large need at once. */
-    const struct store_space_need much = {.bytes = now.wanted_bytes, .pages_bytes = MIB};
-    assert_true(store_reserve_covers(&r, &much, &news));
-    store_reserve_get(&r, &now);
-    assert_in_range(now.ahead_bytes, now.wanted_bytes + MIB / 2, now.wanted_bytes + MIB);
+    const struct store_space_need much = {.contiguous_bytes = now.wanted_bytes,
+                                          .single_page_bytes = MIB};
+    assert_true(store_reserve_ensure_space(&r, &much, &news));
+    store_reserve_get_state(&r, &now);
+    assert_in_range(now.reserved_ahead_bytes, now.wanted_bytes + MIB / 2, now.wanted_bytes + MIB);
     /* A need above the size of the map is not a matter of the file system. */
-    const struct store_space_need too_much = {.bytes = 10 * (uint64_t)FIXTURE_MAP_SIZE};
-    assert_true(store_reserve_covers(&r, &too_much, &news));
+    const struct store_space_need too_much = {.contiguous_bytes = 10 * (uint64_t)FIXTURE_MAP_SIZE};
+    assert_true(store_reserve_ensure_space(&r, &too_much, &news));
     assert_false(news);
     store_env_close(&env);
 }
@@ -133,8 +134,8 @@ static void rewrite(MDB_txn *txn, MDB_dbi named, void *arg)
 static void use_free_pages(void *arg)
 {
     const char *dir = arg;
-    const struct store_space_need pages = {.pages_bytes = MIB / 2};
-    const struct store_space_need row = {.bytes = 3 * MIB};
+    const struct store_space_need pages = {.single_page_bytes = MIB / 2};
+    const struct store_space_need row = {.contiguous_bytes = 3 * MIB};
     struct store_reserve r;
     struct store_reserve_state now;
     struct store_env env;
@@ -154,10 +155,10 @@ static void use_free_pages(void *arg)
     store_reserve_init(&r, &env);
     assert_int_equal(store_reserve_refill(&r, &news), STORE_RESERVE_AGAIN_MS);
     assert_true(news);
-    store_reserve_get(&r, &now);
-    assert_true(now.low && now.ahead_bytes < MIB / 2 && now.wanted_bytes == MIB);
-    assert_true(store_reserve_covers(&r, &pages, &news));
-    assert_false(store_reserve_covers(&r, &row, &news));
+    store_reserve_get_state(&r, &now);
+    assert_true(now.is_space_low && now.reserved_ahead_bytes < MIB / 2 && now.wanted_bytes == MIB);
+    assert_true(store_reserve_ensure_space(&r, &pages, &news));
+    assert_false(store_reserve_ensure_space(&r, &row, &news));
     store_env_close(&env);
 }
 
@@ -188,12 +189,13 @@ static uint64_t used_by(const struct store_env *env)
     MDB_envinfo info;
 
     assert_int_equal(mdb_env_info(env->mdb, &info), 0);
-    return (info.me_last_pgno + 1) * env->page;
+    return (info.me_last_pgno + 1) * env->page_size;
 }
 
 static void append_within_estimate(const struct store_env *env, uint8_t round, size_t size)
 {
-    struct store_space_need need = {.bytes = (uint64_t)STORE_RESERVE_COMMIT_PAGES * env->page};
+    struct store_space_need need = {.contiguous_bytes =
+                                        (uint64_t)STORE_RESERVE_COMMIT_PAGES * env->page_size};
     const uint64_t before = used_by(env);
     MDB_txn *txn;
 
@@ -201,11 +203,11 @@ static void append_within_estimate(const struct store_env *env, uint8_t round, s
     for (uint8_t i = 0; i < 100; i++) {
         uint8_t name[] = {round, i};
         MDB_val key = {sizeof name, name}, value = {size, NULL};
-        assert_int_equal(mdb_put(txn, env->named, &key, &value, MDB_RESERVE), 0);
-        store_need_add_record(sizeof name + size, env->page, &need);
+        assert_int_equal(mdb_put(txn, env->named_records_dbi, &key, &value, MDB_RESERVE), 0);
+        store_need_add_record(sizeof name + size, env->page_size, &need);
     }
     assert_int_equal(store_env_end_txn(&txn, 0), 0);
-    assert_in_range(used_by(env) - before, 0, need.bytes + need.pages_bytes);
+    assert_in_range(used_by(env) - before, 0, need.contiguous_bytes + need.single_page_bytes);
 }
 
 /* Each file is made with one page size, and opened on a system with another. */
@@ -227,7 +229,7 @@ static void the_estimate_covers_commits_with_any_page_size(void **state)
         store_env_close(&env);
         page_size = 0;
         assert_int_equal(store_env_open(*state, names[i], 64 * MIB, &env), 0);
-        assert_int_equal(env.page, page);
+        assert_int_equal(env.page_size, page);
         for (size_t s = 0; s < sizeof sizes / sizeof sizes[0]; s++) {
             append_within_estimate(&env, (uint8_t)(s + 1), sizes[s]);
         }

@@ -32,13 +32,14 @@ enum { STRIDE = 1 };
 static uint8_t file[PAGES * PAGE];
 static const struct store_ring ring = {{.bytes = {0x51, 0x52}}, file, PAGES};
 static struct fixture_log entries;
-static struct store_position next;
+static struct store_journal_position next;
 static struct store_replay lmdb; /* where a replay begins */
 
 static void commit(void)
 {
-    lmdb = (struct store_replay){.position = next,
-                                 .shape = {.hard.term = entries.count, .last = entries.count}};
+    lmdb = (struct store_replay){
+        .position = next,
+        .log_shape = {.hard_state.term = entries.count, .last_index = entries.count}};
 }
 
 static int setup(void **state)
@@ -46,7 +47,7 @@ static int setup(void **state)
     (void)state;
     memset(file, 0, sizeof file);
     entries = (struct fixture_log){0};
-    next = (struct store_position){.pages = PAGES, .number = STORE_RING_GAP};
+    next = (struct store_journal_position){.journal_pages = PAGES, .next_batch = STORE_RING_GAP};
     commit();
     return 0;
 }
@@ -62,9 +63,9 @@ static struct buf encode(size_t payload_size)
 {
     struct buf pages = BUF_INIT;
 
-    fixture_log_add(&entries, entries.count + 1, payload_size, next.number);
+    fixture_log_add(&entries, entries.count + 1, payload_size, next.next_batch);
     const struct store_batch batch = fixture_batch(&entries, 1, entries.count);
-    store_ring_encode(&ring.store, next.number, &batch, &pages);
+    store_ring_encode(&ring.store_id, next.next_batch, &batch, &pages);
     assert_int_equal(pages.size, payload_size > ONE_PAGE ? 2 * PAGE : PAGE);
     return pages;
 }
@@ -74,8 +75,8 @@ static void put_blocks(const struct buf *pages, unsigned blocks)
 {
     for (size_t i = 0; i < pages->size / BLOCK; i++) {
         if (blocks >> i & 1) {
-            memcpy(file + (next.page * PAGE + i * BLOCK) % sizeof file, pages->data + i * BLOCK,
-                   BLOCK);
+            memcpy(file + (next.next_page * PAGE + i * BLOCK) % sizeof file,
+                   pages->data + i * BLOCK, BLOCK);
         }
     }
 }
@@ -94,8 +95,8 @@ static void write_batch(size_t payload_size)
     struct buf pages = encode(payload_size);
 
     put_blocks(&pages, ALL_BLOCKS);
-    next.held = next.number++;
-    next.page = (next.page + (uint32_t)(pages.size / PAGE)) % PAGES;
+    next.last_batch_in_lmdb = next.next_batch++;
+    next.next_page = (next.next_page + (uint32_t)(pages.size / PAGE)) % PAGES;
     buf_done(&pages);
 }
 
@@ -112,11 +113,11 @@ static struct store_replay assert_replays_to(raft_index last)
     struct store_replay r = lmdb;
 
     assert_null(store_ring_replay(&ring, &r));
-    assert_int_equal(r.shape.last, last);
-    assert_int_equal(r.shape.hard.term, last);
-    assert_int_equal(r.tail.count, last - lmdb.shape.last);
-    assert_int_equal(r.position.number, lmdb.position.number + r.tail.count);
-    for (raft_index i = lmdb.shape.last + 1; i <= last; i++) {
+    assert_int_equal(r.log_shape.last_index, last);
+    assert_int_equal(r.log_shape.hard_state.term, last);
+    assert_int_equal(r.tail.count, last - lmdb.log_shape.last_index);
+    assert_int_equal(r.position.next_batch, lmdb.position.next_batch + r.tail.count);
+    for (raft_index i = lmdb.log_shape.last_index + 1; i <= last; i++) {
         fixture_assert_entry(&entries, i, store_tail_entry(&r.tail, i));
     }
     store_tail_done(&r.tail);
@@ -132,7 +133,7 @@ static uint64_t assert_refused(const char *words)
     store_tail_done(&r.tail);
     assert_non_null(why);
     assert_string_equal(strstr(why, words) ? words : why, words);
-    return r.offset;
+    return r.bad_block_offset;
 }
 
 /* ---- Sound files ---- */
@@ -140,9 +141,9 @@ static uint64_t assert_refused(const char *words)
 static void the_size_is_a_part_of_the_file_system(void **state)
 {
     (void)state;
-    assert_int_equal(store_ring_size(0), 256);
-    assert_int_equal(store_ring_size(100 << 20), 800);
-    assert_int_equal(store_ring_size(UINT64_MAX), 4096);
+    assert_int_equal(store_ring_size_in_pages(0), 256);
+    assert_int_equal(store_ring_size_in_pages(100 << 20), 800);
+    assert_int_equal(store_ring_size_in_pages(UINT64_MAX), 4096);
 }
 
 /* These bytes must never change. */
@@ -156,15 +157,15 @@ static void the_bytes_of_a_batch_are_fixed(void **state)
         "1b000000b756c9430103000005000000000000007700000000000000616263"; /* entry */
     const struct raft_entry entry = {.index = 9,
                                      .term = 5,
-                                     .chain = 0x77,
+                                     .chain_hash = 0x77,
                                      .type = RAFT_ENTRY_COMMAND,
                                      .data = blob_copy("abc", 3)};
-    struct store_batch batch = {.first = 9, .entries = &entry, .entries_count = 1};
+    struct store_batch batch = {.first_index = 9, .entries = &entry, .entries_count = 1};
     struct buf page = BUF_INIT, hex = BUF_INIT;
 
     (void)state;
-    store_batch_set_hard(&batch, (struct store_hard_state){{.bytes = {0xc1}}, 5, 3, 500});
-    store_ring_encode(&ring.store, 0x0102030405060708, &batch, &page);
+    store_batch_set_hard_state(&batch, (struct store_hard_state){{.bytes = {0xc1}}, 5, 3, 500});
+    store_ring_encode(&ring.store_id, 0x0102030405060708, &batch, &page);
     buf_put_hex(&hex, page.data, strlen(first_block) / 2);
     assert_string_equal(buf_str(&hex), first_block);
     assert_int_equal(crc32c(0, page.data, page.size), 0x589a4de9);
@@ -180,9 +181,9 @@ static void a_full_ring_is_replayed_from_each_page(void **state)
         assert_true(assert_replays_to(entries.count).is_intact);
         write_batch(0);
         write_batch(TWO_PAGES);
-        assert_int_equal(assert_replays_to(entries.count).position.page, next.page);
+        assert_int_equal(assert_replays_to(entries.count).position.next_page, next.next_page);
         write_batch(ONE_PAGE);
-        assert_int_equal(assert_replays_to(entries.count).position.page, next.page);
+        assert_int_equal(assert_replays_to(entries.count).position.next_page, next.next_page);
         write_committed(1);
     }
 }
@@ -222,7 +223,7 @@ static void the_torn_batches_of_two_runs_do_not_mix(void **state)
     for (unsigned blocks = 1; blocks < 0xff; blocks++) {
         for (int run = 0; run < 2; run++) {
             write_torn(run ? ~blocks : blocks);
-            next.number = assert_replays_to(0).position.number + STORE_RING_GAP;
+            next.next_batch = assert_replays_to(0).position.next_batch + STORE_RING_GAP;
             commit();
         }
     }
@@ -307,12 +308,12 @@ static void an_unneeded_file_has_only_earlier_batches(void **state)
     struct store_replay without_position = {0};
 
     (void)state;
-    assert_null(store_ring_check_unneeded(&ring, &without_position));
+    assert_null(store_ring_check_no_replay(&ring, &without_position));
     write_committed(1);
-    assert_non_null(store_ring_check_unneeded(&ring, &without_position));
-    assert_null(store_ring_check_unneeded(&ring, &lmdb));
+    assert_non_null(store_ring_check_no_replay(&ring, &without_position));
+    assert_null(store_ring_check_no_replay(&ring, &lmdb));
     write_torn(1U << 3);
-    assert_non_null(store_ring_check_unneeded(&ring, &lmdb));
+    assert_non_null(store_ring_check_no_replay(&ring, &lmdb));
 }
 
 static void a_batch_that_breaks_a_promise_is_damage(void **state)
@@ -321,17 +322,17 @@ static void a_batch_that_breaks_a_promise_is_damage(void **state)
         struct store_log_shape before;
         const char *words;
     } cases[] = {
-        {{.hard.term = 3, .last = 1}, "lowers the term"},
-        {{.hard = {.term = 2, .vote = 2}, .last = 1}, "changes the vote"},
-        {{.last = 0}, "gap"},
-        {{.base = 2, .last = 2}, "gap"},
+        {{.hard_state.term = 3, .last_index = 1}, "lowers the term"},
+        {{.hard_state = {.term = 2, .vote = 2}, .last_index = 1}, "changes the vote"},
+        {{.last_index = 0}, "gap"},
+        {{.base_index = 2, .last_index = 2}, "gap"},
     };
 
     (void)state;
     write_committed(1);
     write_batch(10);
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        lmdb.shape = cases[i].before;
+        lmdb.log_shape = cases[i].before;
         assert_int_equal(assert_refused(cases[i].words), PAGE);
     }
 }

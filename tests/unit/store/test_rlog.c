@@ -57,8 +57,8 @@ static void entries_come_back_after_reopening(void **state)
 
     fill(*state, &log, 300);
     s = fixture_open(*state, &info);
-    assert_int_equal(info.first, 1);
-    assert_int_equal(info.last, 300);
+    assert_int_equal(info.first_index, 1);
+    assert_int_equal(info.last_index, 300);
     assert_int_equal(fixture_verify(s, &log), 0);
     store_close(s);
     fixture_log_done(&log);
@@ -89,7 +89,7 @@ static void a_suffix_is_replaced(void **state)
         restart(&s, *state, &log);
     }
     reopen(&s, *state, &info);
-    assert_int_equal(info.last, log.count);
+    assert_int_equal(info.last_index, log.count);
     assert_int_equal(fixture_verify(s, &log), 0);
     store_close(s);
     fixture_log_done(&log);
@@ -170,15 +170,15 @@ static void broken_batches_are_bugs(void **state)
     fixture_log_add(&log, 2, 1, 2);
     struct store_batch good = fixture_batch(&log, 1, 9);
     struct store_batch bad[7] = {good, good, good, good, good, good, good};
-    bad[0].first = 10; /* a gap */
+    bad[0].first_index = 10; /* a gap */
     bad[0].entries = &log.entries[9];
     bad[0].entries_count = 1;
-    bad[1].first = 8; /* not the index of entries[0] */
-    bad[2].term = 1;  /* below the saved term */
-    bad[3].vote = 2;  /* a second vote in one term */
+    bad[1].first_index = 8; /* not the index of entries[0] */
+    bad[2].term = 1;        /* below the saved term */
+    bad[3].vote = 2;        /* a second vote in one term */
     bad[4].seq = 0;
     bad[5].entries_count = 0; /* cuts without a replacement */
-    bad[6].first = 0;         /* entries without an index */
+    bad[6].first_index = 0;   /* entries without an index */
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
         struct bad_batch arg = {*state, bad[i]};
         fixture_capture_begin();
@@ -225,7 +225,7 @@ static void loads_keep_their_limits(void **state)
         assert_int_equal(count, cases[i].want);
         for (uint32_t k = 0; k < count; k++) {
             const struct raft_entry *want = &log.entries[cases[i].first - 1 + k];
-            assert_true(out[k].index == want->index && out[k].chain == want->chain &&
+            assert_true(out[k].index == want->index && out[k].chain_hash == want->chain_hash &&
                         out[k].term == want->term && out[k].type == want->type);
             assert_memory_equal(out[k].data->data, want->data->data, 100);
             assert_int_equal(out[k].data->refs, 1);
@@ -303,7 +303,7 @@ static void rewrite_term(const struct wound *w, raft_term term, uint8_t *bytes, 
     struct raft_entry entry = w->log->entries[w->index - 1];
 
     entry.term = term;
-    entry.chain = raft_chain_after(w->log->entries[w->index - 2].chain, &entry);
+    entry.chain_hash = raft_next_chain_hash(w->log->entries[w->index - 2].chain_hash, &entry);
     assert_int_equal(store_record_entry_size(&entry), size);
     store_record_put_entry(&entry, bytes);
 }
@@ -435,7 +435,7 @@ static int stop_at_three(void *arg, const struct raft_entry *entry)
     return entry->index == 3 ? -RD_EINVALID : 0;
 }
 
-static const struct raft_point nothing; /* for `applied`: no such point */
+static const struct raft_log_point nothing; /* for `applied`: no such point */
 
 static void the_callback_can_end_it(void **state)
 {
@@ -445,7 +445,7 @@ static void the_callback_can_end_it(void **state)
 
     fill(*state, &log, 9);
     struct store *s = fixture_open(*state, &info);
-    assert_int_equal(store_verify(s, &nothing, stop_at_three, &seen, &info), -RD_EINVALID);
+    assert_int_equal(store_verify_log(s, &nothing, stop_at_three, &seen, &info), -RD_EINVALID);
     assert_int_equal(seen, 3);
     assert_int_equal(fixture_verify(s, &log), 0); /* the same again from the start */
     store_close(s);

@@ -45,19 +45,19 @@ static void wait_checkpoint(struct store *s)
     int code;
 
     assert_int_equal(poll(&ready, 1, 10000), 1);
-    assert_true(store_state_completed(s, &code));
+    assert_true(store_state_take_result(s, &code));
     assert_int_equal(code, 0);
-    assert_false(store_state_completed(s, &code));
+    assert_false(store_state_take_result(s, &code));
 }
 
 static void checkpoint(struct store *s, bool anew, const struct store_row *rows, uint32_t count,
                        raft_index index)
 {
     const struct store_checkpoint f = {
-        .replaces_all = anew,
+        .replaces_all_rows = anew,
         .rows = rows,
         .rows_count = count,
-        .applied = {.at = {.index = index, .term = 3}, .revision = 4, .digest = 5}};
+        .applied = {.last_entry = {.index = index, .term = 3}, .revision = 4, .digest = 5}};
 
     assert_true(store_state_is_idle(s));
     store_state_submit(s, &f);
@@ -73,13 +73,13 @@ static raft_index load(const char *dir, struct seen *seen)
     *seen = (struct seen){0};
     assert_int_equal(store_state_load(s, see, seen, &mark), 0);
     store_close(s);
-    if (mark.at.index) {
-        assert_int_equal(mark.at.term, 3);
+    if (mark.last_entry.index) {
+        assert_int_equal(mark.last_entry.term, 3);
         assert_int_equal(mark.revision, 4);
         assert_int_equal(mark.digest, 5);
     }
-    raft_index index = mark.at.index;
-    raft_point_done(&mark.at);
+    raft_index index = mark.last_entry.index;
+    raft_point_done(&mark.last_entry);
     return index;
 }
 
@@ -173,10 +173,10 @@ static void the_running_checkpoint_is_finished_at_the_end(void **state)
     struct seen seen;
     const struct store_row rows[] = {row("a", "1")};
     const struct store_checkpoint f = {
-        .replaces_all = true,
+        .replaces_all_rows = true,
         .rows = rows,
         .rows_count = 1,
-        .applied = {.at = {.index = 7, .term = 3}, .revision = 4, .digest = 5}};
+        .applied = {.last_entry = {.index = 7, .term = 3}, .revision = 4, .digest = 5}};
 
     struct store *s = fixture_open(*state, &info);
     assert_int_equal(store_start(s), 0);
@@ -197,7 +197,7 @@ static void a_checkpoint_that_does_not_fit_changes_nothing(void **state)
         {.key = "a", .key_size = 1, .deleted = true},
         {.key = "b", .key_size = 1, .value = big, .value_size = sizeof big}};
     const struct store_checkpoint f = {
-        .rows = large, .rows_count = 2, .applied = {.at = {.index = 9}}};
+        .rows = large, .rows_count = 2, .applied = {.last_entry = {.index = 9}}};
     struct store_config config = fixture_config(*state);
     struct store *s;
     int code = 0;
@@ -210,7 +210,7 @@ static void a_checkpoint_that_does_not_fit_changes_nothing(void **state)
     store_state_submit(s, &f);
     struct pollfd ready = {.fd = store_state_event_fd(s), .events = POLLIN};
     assert_int_equal(poll(&ready, 1, 10000), 1);
-    assert_true(store_state_completed(s, &code));
+    assert_true(store_state_take_result(s, &code));
     assert_int_equal(code, -RD_EMAP_FULL);
     assert_non_null(strstr(fixture_capture_end(), "the state does not fit into map_size"));
     checkpoint(s, false, NULL, 0, 8); /* later checkpoints work */
@@ -225,7 +225,7 @@ static void stage(struct store *s, bool anew, const struct store_row *rows, uint
 {
     store_state_submit(
         s, &(struct store_checkpoint){
-               .is_staged = true, .replaces_all = anew, .rows = rows, .rows_count = count});
+               .is_staged = true, .replaces_all_rows = anew, .rows = rows, .rows_count = count});
     wait_checkpoint(s);
 }
 
@@ -233,10 +233,10 @@ static void take_staged(struct store *s, const struct store_row *last, raft_inde
 {
     store_state_submit(
         s, &(struct store_checkpoint){
-               .takes_staged = true,
+               .promotes_staged_rows = true,
                .rows = last,
                .rows_count = 1,
-               .applied = {.at = {.index = index, .term = 3}, .revision = 4, .digest = 5}});
+               .applied = {.last_entry = {.index = index, .term = 3}, .revision = 4, .digest = 5}});
     wait_checkpoint(s);
 }
 
@@ -276,7 +276,7 @@ static void staged_rows_replace_the_old_ones_at_once(void **state)
     checkpoint(s, false, parts, 1, 8);
     stage(s, false, parts + 2, 1);
     struct store_snapshot *before = store_snapshot_open(s, &mark);
-    assert_int_equal(mark.at.index, 8);
+    assert_int_equal(mark.last_entry.index, 8);
     take_staged(s, parts + 3, 20);
     checkpoint(s, false, parts + 4, 1, 21);
     assert_int_equal(store_snapshot_next(before, &read), 1);
@@ -367,11 +367,11 @@ static void checkpoint_in_format_2(void *dir)
 {
     const struct store_row one = row("a", "1");
     const struct store_checkpoint f = {
-        .format = 2, .rows = &one, .rows_count = 1, .applied.at.index = 7};
+        .format = 2, .rows = &one, .rows_count = 1, .applied.last_entry.index = 7};
     struct store_env env;
 
     assert_int_equal(store_env_open(dir, STORE_ENV_STATE, FIXTURE_MAP_SIZE, &env), 0);
-    _exit(err_exit_daemon(store_rows_write_offline(&env, &f)));
+    _exit(err_raftd_exit_status(store_rows_write_offline(&env, &f)));
 }
 
 static void assert_format_is_not_raised(char *dir, fixture_edit_cb *damage)
@@ -380,7 +380,7 @@ static void assert_format_is_not_raised(char *dir, fixture_edit_cb *damage)
     fixture_capture_begin();
     int status = fixture_child(checkpoint_in_format_2, dir);
     assert_non_null(strstr(fixture_capture_end(), "the state cannot be written"));
-    assert_int_equal(status, err_exit_daemon(-RD_ECORRUPT));
+    assert_int_equal(status, err_raftd_exit_status(-RD_ECORRUPT));
 }
 
 static void no_row_is_written_if_the_format_cannot_be_raised(void **state)

@@ -52,7 +52,7 @@ static bool sum_matches(void *sum, const struct store_applied *mark)
     return *(uint64_t *)sum == mark->digest;
 }
 
-static const struct store_auditor auditor = {sum_open, sum_count, sum_matches, mem_free};
+static const struct store_digest_checker auditor = {sum_open, sum_count, sum_matches, mem_free};
 
 /* ---- A store with short and long keys, and small and large values ---- */
 
@@ -64,7 +64,7 @@ static void submit(const struct store_checkpoint *c)
     store_state_submit(t.store, c);
     do {
         assert_int_equal(poll(&ready, 1, 60000), 1);
-    } while (!store_state_completed(t.store, &code));
+    } while (!store_state_take_result(t.store, &code));
     assert_int_equal(code, 0);
 }
 
@@ -73,7 +73,7 @@ static void checkpoint(uint32_t every, bool anew)
 {
     static uint8_t bytes[2 * VALUE_MAX];
     static struct store_row rows[ROWS];
-    struct store_checkpoint c = {.replaces_all = anew, .rows = rows};
+    struct store_checkpoint c = {.replaces_all_rows = anew, .rows = rows};
 
     for (size_t i = 0; i < sizeof bytes; i++) {
         bytes[i] = (uint8_t)prng_range(&t.prng, 0, 255);
@@ -89,7 +89,8 @@ static void checkpoint(uint32_t every, bool anew)
         t.hashes[i] = row->deleted ? 0 : hash_of(row);
         t.digest += t.hashes[i];
     }
-    c.applied = (struct store_applied){.at = {.index = ++t.index, .term = 1}, .digest = t.digest};
+    c.applied =
+        (struct store_applied){.last_entry = {.index = ++t.index, .term = 1}, .digest = t.digest};
     submit(&c);
 }
 
@@ -115,7 +116,7 @@ static int setup(void **state)
         fixture_log_add(&log, 1, i % 2 ? 6000 : 100, i);
     }
     struct store_batch batch = fixture_batch(&log, 1, 1);
-    batch.hard_set = true;
+    batch.has_hard_state = true;
     batch.term = 1;
     fixture_write(t.store, &batch);
     store_close(t.store);
@@ -177,7 +178,7 @@ static void a_scrub_counts_staged_rows_only_after_the_switch(void **state)
 {
     const struct store_row row = {"key00000", 8, "staged", 6, false};
     const struct store_checkpoint part = {
-        .is_staged = true, .replaces_all = true, .rows = &row, .rows_count = 1};
+        .is_staged = true, .replaces_all_rows = true, .rows = &row, .rows_count = 1};
     struct store_finding found;
 
     (void)state;
@@ -192,8 +193,8 @@ static void a_scrub_counts_staged_rows_only_after_the_switch(void **state)
         assert_false(store_scrub_step(t.store, &found));
     }
     submit(&(struct store_checkpoint){
-        .takes_staged = true,
-        .applied = {.at = {.index = ++t.index, .term = 1}, .digest = hash_of(&row)}});
+        .promotes_staged_rows = true,
+        .applied = {.last_entry = {.index = ++t.index, .term = 1}, .digest = hash_of(&row)}});
     while (!store_scrub_step(t.store, &found)) {
     }
     assert_int_equal(found.status, STORE_INTACT);

@@ -25,14 +25,15 @@ static struct store_row rows[ROWS];
 static void checkpoint(struct store *s, raft_index index, uint32_t from, uint32_t count, bool anew)
 {
     struct pollfd ready = {.fd = store_state_event_fd(s), .events = POLLIN};
-    struct store_checkpoint f = {.replaces_all = anew, .rows = rows + from, .rows_count = count};
+    struct store_checkpoint f = {
+        .replaces_all_rows = anew, .rows = rows + from, .rows_count = count};
     int code;
 
-    f.applied.at =
-        (struct raft_point){.index = index, .term = 2, .chain = 7, .membership_index = 1};
-    f.applied.at.membership = blob_copy("members", 7);
+    f.applied.last_entry =
+        (struct raft_log_point){.index = index, .term = 2, .chain_hash = 7, .membership_index = 1};
+    f.applied.last_entry.membership = blob_copy("members", 7);
     f.applied.revision = index;
-    f.applied.installed = index % 2;
+    f.applied.is_from_snapshot = index % 2;
     for (uint32_t i = 0; i < ROWS; i++) {
         (void)snprintf(keys[i], sizeof keys[i], "key%05u", i);
         memset(values[i], 0, VALUE_SIZE);
@@ -41,9 +42,9 @@ static void checkpoint(struct store *s, raft_index index, uint32_t from, uint32_
     }
     store_state_submit(s, &f);
     assert_int_equal(poll(&ready, 1, 10000), 1);
-    assert_true(store_state_completed(s, &code));
+    assert_true(store_state_take_result(s, &code));
     assert_int_equal(code, 0);
-    raft_point_done(&f.applied.at);
+    raft_point_done(&f.applied.last_entry);
 }
 
 /* About 28 MB, all rows replaced. */
@@ -54,14 +55,14 @@ static void checkpoint_large(struct store *s, raft_index index)
     struct store_checkpoint f = {.rows = rows, .rows_count = ROWS, .applied = {.revision = index}};
     int code;
 
-    f.applied.at = (struct raft_point){.index = index, .term = 2, .chain = 7};
+    f.applied.last_entry = (struct raft_log_point){.index = index, .term = 2, .chain_hash = 7};
     for (uint32_t i = 0; i < ROWS; i++) {
         (void)snprintf(keys[i], sizeof keys[i], "key%05u", i);
         rows[i] = (struct store_row){keys[i], strlen(keys[i]), value, sizeof value, false};
     }
     store_state_submit(s, &f);
     assert_int_equal(poll(&ready, 1, 60000), 1);
-    assert_true(store_state_completed(s, &code));
+    assert_true(store_state_take_result(s, &code));
     assert_int_equal(code, 0);
 }
 
@@ -80,7 +81,7 @@ static void no_snapshot_without_a_checkpoint(void **state)
     struct store_applied mark;
 
     assert_null(store_snapshot_open(s, &mark));
-    assert_int_equal(mark.at.index, 0);
+    assert_int_equal(mark.last_entry.index, 0);
     store_close(s);
 }
 
@@ -95,14 +96,14 @@ static void a_snapshot_does_not_change(void **state)
     for (uint32_t i = 0; i < 3; i++) { /* several at once, of different moments */
         snapshots[i] = store_snapshot_open(s, &mark);
         assert_non_null(snapshots[i]);
-        assert_int_equal(mark.at.index, 10 + i);
-        assert_int_equal(mark.at.term, 2);
-        assert_true(mark.at.chain == 7);
-        assert_int_equal(mark.at.membership_index, 1);
-        assert_memory_equal(mark.at.membership->data, "members", 7);
+        assert_int_equal(mark.last_entry.index, 10 + i);
+        assert_int_equal(mark.last_entry.term, 2);
+        assert_true(mark.last_entry.chain_hash == 7);
+        assert_int_equal(mark.last_entry.membership_index, 1);
+        assert_memory_equal(mark.last_entry.membership->data, "members", 7);
         assert_int_equal(mark.revision, 10 + i);
-        assert_int_equal(mark.installed, (10 + i) % 2);
-        raft_point_done(&mark.at);
+        assert_int_equal(mark.is_from_snapshot, (10 + i) % 2);
+        raft_point_done(&mark.last_entry);
         checkpoint(s, 11 + i, 0, ROWS, false);
     }
     checkpoint(s, 20, 0, 5, true); /* nearly all rows are deleted */
@@ -143,7 +144,7 @@ static void a_snapshot_has_to_be_closed_when_the_file_grows(void **state)
     checkpoint(s, 1, 0, ROWS, true);
     struct store_snapshot *snapshot = store_snapshot_open(s, &mark);
     assert_non_null(snapshot);
-    raft_point_done(&mark.at);
+    raft_point_done(&mark.last_entry);
     while (code == 1 && index < 250) {
         code = store_snapshot_next(snapshot, &row);
         checkpoint(s, index++, 0, ROWS, false);
@@ -153,8 +154,8 @@ static void a_snapshot_has_to_be_closed_when_the_file_grows(void **state)
     assert_in_range(index * ROWS * VALUE_SIZE, 40U << 20, 150U << 20); /* about 64 MiB */
     store_snapshot_close(snapshot);
     snapshot = store_snapshot_open(s, &mark); /* a new one can begin at once */
-    assert_int_equal(mark.at.index, index - 1);
-    raft_point_done(&mark.at);
+    assert_int_equal(mark.last_entry.index, index - 1);
+    raft_point_done(&mark.last_entry);
     assert_int_equal(store_snapshot_next(snapshot, &row), 1);
     store_snapshot_close(snapshot);
     store_close(s);

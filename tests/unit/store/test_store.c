@@ -29,15 +29,15 @@ static void a_new_store_is_empty(void **state)
 
     fixture_path(path, sizeof path, *state, "a");
     struct store *s = fixture_open(path, &info);
-    assert_true(info.created);
-    assert_true(uuid_is_set(&info.store));
+    assert_true(info.is_new_store);
+    assert_true(uuid_is_set(&info.store_id));
     assert_false(uuid_is_set(&info.cluster));
     assert_int_equal(info.incarnation, 1);
-    assert_true(info.term == 0 && info.vote == 0 && info.first == 0 && info.last == 0);
+    assert_true(info.term == 0 && info.vote == 0 && info.first_index == 0 && info.last_index == 0);
     store_close(s);
     fixture_path(path, sizeof path, *state, "b");
     s = fixture_open(path, &other);
-    assert_false(uuid_equal(&info.store, &other.store));
+    assert_false(uuid_equal(&info.store_id, &other.store_id));
     store_close(s);
 }
 
@@ -49,9 +49,9 @@ static void the_incarnation_grows_at_every_start(void **state)
     store_close(fixture_open(*state, &first));
     for (uint64_t i = 2; i < 6; i++) {
         store_close(fixture_open(*state, &info));
-        assert_false(info.created);
+        assert_false(info.is_new_store);
         assert_int_equal(info.incarnation, i);
-        assert_true(uuid_equal(&info.store, &first.store));
+        assert_true(uuid_equal(&info.store_id, &first.store_id));
     }
 }
 
@@ -60,19 +60,19 @@ static void term_and_vote_are_kept_without_entries(void **state)
     struct store_info info;
     struct store *s = fixture_open(*state, &info);
     struct store_batch batch = {.seq = 1,
-                                .hard_set = true,
+                                .has_hard_state = true,
                                 .cluster = {.bytes = {1, 2, 3}},
                                 .term = UINT64_MAX,
                                 .vote = UINT32_MAX};
 
     assert_int_equal(store_start(s), 0);
     fixture_write(s, &batch);
-    batch.hard_set = false; /* an empty batch changes nothing */
+    batch.has_hard_state = false; /* an empty batch changes nothing */
     batch.seq = 2;
     fixture_write(s, &batch);
     store_close(s);
     s = fixture_open(*state, &info);
-    assert_true(info.term == UINT64_MAX && info.vote == UINT32_MAX && info.last == 0);
+    assert_true(info.term == UINT64_MAX && info.vote == UINT32_MAX && info.last_index == 0);
     assert_true(uuid_equal(&info.cluster, &batch.cluster));
     store_close(s);
 }
@@ -84,17 +84,17 @@ static void entries_do_not_change_term_and_vote(void **state)
 
     fixture_fill(*state);
     struct store *s = fixture_open(*state, &info);
-    assert_true(info.term == 1 && info.vote == 1 && info.first == 1 && info.last == 1);
+    assert_true(info.term == 1 && info.vote == 1 && info.first_index == 1 && info.last_index == 1);
     fixture_log_add(&log, 1, 10, 1);
     fixture_log_add(&log, 1, 10, 2);
     struct store_batch batch = fixture_batch(&log, 1, 2);
-    batch.hard_set = false;
+    batch.has_hard_state = false;
     batch.term = 77; /* must not be saved */
     assert_int_equal(store_start(s), 0);
     fixture_write(s, &batch);
     store_close(s);
     s = fixture_open(*state, &info);
-    assert_true(info.term == 1 && info.vote == 1 && info.last == 2);
+    assert_true(info.term == 1 && info.vote == 1 && info.last_index == 2);
     assert_int_equal(fixture_verify(s, &log), 0);
     store_close(s);
     fixture_log_done(&log);
@@ -161,7 +161,7 @@ static void check_after_kill(const char *dir, uint64_t seed, uint64_t completed)
     for (uint64_t seq = 1; seq <= info.term; seq++) {
         (void)grow(&log, &prng, seq);
     }
-    assert_int_equal(info.last, log.count);
+    assert_int_equal(info.last_index, log.count);
     assert_int_equal(fixture_verify(s, &log), 0);
     store_close(s);
     fixture_log_done(&log);

@@ -21,17 +21,17 @@ struct naive_log { /* stands for LMDB */
 
 static void commit(struct naive_log *log, struct store_tail *tail)
 {
-    const struct store_batch batch = store_tail_batch(tail);
+    const struct store_batch batch = store_tail_as_batch(tail);
 
-    log->term = batch.hard_set ? batch.term : log->term;
-    log->base = batch.base ? batch.base->index : log->base;
+    log->term = batch.has_hard_state ? batch.term : log->term;
+    log->base = batch.trim_to ? batch.trim_to->index : log->base;
     log->last = max_u64(log->last, log->base);
-    if (batch.first) {
-        assert_in_range(batch.first, log->base + 1, log->last + 1);
-        log->last = batch.first - 1;
+    if (batch.first_index) {
+        assert_in_range(batch.first_index, log->base + 1, log->last + 1);
+        log->last = batch.first_index - 1;
     }
     for (uint32_t i = 0; i < batch.entries_count; i++) {
-        log->chains[++log->last] = batch.entries[i].chain;
+        log->chains[++log->last] = batch.entries[i].chain_hash;
     }
     store_tail_done(tail);
     assert_false(tail->has_changes);
@@ -49,7 +49,7 @@ static void assert_entries(const struct fixture_story *story, const struct naive
             fixture_assert_entry(&story->log, i, store_tail_entry(tail, i));
             bytes += store_record_entry_size(want);
         } else {
-            assert_int_equal(log->chains[i], want->chain);
+            assert_int_equal(log->chains[i], want->chain_hash);
             assert_true(!want->data || want->data->refs == 1);
         }
     }

@@ -32,15 +32,15 @@ static int teardown(void **state)
 static void begins_and_ends(void **state)
 {
     (void)state;
-    assert_int_equal(store_unfinished_node(&dir, "reset"), 0);
-    assert_int_equal(store_unfinished_begin(&dir, "reset", 4294967295U), 0);
-    assert_int_equal(store_unfinished_node(&dir, "reset"), 4294967295U);
-    assert_int_equal(store_unfinished_node(&dir, "restore"), 0);
-    assert_int_equal(store_unfinished_node(&dir, "res"), 0);
-    assert_int_equal(store_unfinished_begin(&dir, "reset", 5), 0); /* again */
-    assert_int_equal(store_unfinished_node(&dir, "reset"), 5);
-    assert_int_equal(store_unfinished_end(&dir), 0);
-    assert_int_equal(store_unfinished_node(&dir, "reset"), 0);
+    assert_int_equal(store_unfinished_read_node_id(&dir, "reset"), 0);
+    assert_int_equal(store_unfinished_set_flag(&dir, "reset", 4294967295U), 0);
+    assert_int_equal(store_unfinished_read_node_id(&dir, "reset"), 4294967295U);
+    assert_int_equal(store_unfinished_read_node_id(&dir, "restore"), 0);
+    assert_int_equal(store_unfinished_read_node_id(&dir, "res"), 0);
+    assert_int_equal(store_unfinished_set_flag(&dir, "reset", 5), 0); /* again */
+    assert_int_equal(store_unfinished_read_node_id(&dir, "reset"), 5);
+    assert_int_equal(store_unfinished_clear_flag(&dir), 0);
+    assert_int_equal(store_unfinished_read_node_id(&dir, "reset"), 0);
 }
 
 static void invalid_marks_name_no_node(void **state)
@@ -51,7 +51,7 @@ static void invalid_marks_name_no_node(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
         assert_int_equal(symlinkat(texts[i], dir.fd, STORE_UNFINISHED_NAME), 0);
-        assert_int_equal(store_unfinished_node(&dir, "reset"), 0);
+        assert_int_equal(store_unfinished_read_node_id(&dir, "reset"), 0);
         assert_int_equal(unlinkat(dir.fd, STORE_UNFINISHED_NAME, 0), 0);
     }
 }

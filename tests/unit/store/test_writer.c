@@ -40,7 +40,7 @@ static bool completes(struct store *s, int within_ms, uint64_t *seq)
     while (*seq == 0 && mono_now_ms() < end) {
         struct pollfd wait = {.fd = store_event_fd(s), .events = POLLIN};
         (void)poll(&wait, 1, (int)(end - mono_now_ms()));
-        assert_int_equal(store_completed(s, seq), 0);
+        assert_int_equal(store_take_completed_batch(s, seq), 0);
     }
     return *seq != 0;
 }
@@ -68,14 +68,14 @@ static void a_batch_completes_once(void **state)
 
     assert_int_equal(store_start(s), 0);
     assert_false(is_readable(store_event_fd(s)));
-    assert_int_equal(store_completed(s, &seq), 0);
+    assert_int_equal(store_take_completed_batch(s, &seq), 0);
     assert_int_equal(seq, 0);
     struct store_batch batch = direct_batch(&log, 41);
     store_submit(s, &batch);
     assert_int_equal(fixture_wait(s, &seq), 0);
     assert_int_equal(seq, 41);
     assert_false(is_readable(store_event_fd(s)));
-    assert_int_equal(store_completed(s, &seq), 0);
+    assert_int_equal(store_take_completed_batch(s, &seq), 0);
     assert_int_equal(seq, 0);
     store_stats_get(s, &stats);
     assert_true(stats.commit_p50_us > 0 && stats.commit_p50_us == stats.commit_p99_us);
@@ -106,7 +106,7 @@ static void both_threads_work_at_once(void **state)
         store_submit(s, &batch);
         if (first > 1) {
             uint32_t count = store_load_entries(s, first > 5 ? first - 5 : 1, 8, UINT64_MAX, out);
-            assert_int_equal(out[0].chain, log.entries[out[0].index - 1].chain);
+            assert_int_equal(out[0].chain_hash, log.entries[out[0].index - 1].chain_hash);
             while (count > 0) {
                 blob_unref(out[--count].data);
             }
@@ -130,7 +130,7 @@ static void close_finishes_the_batch_in_flight(void **state)
 
     for (uint64_t round = 1; round <= 10; round++) {
         struct store *s = fixture_open(*state, &info);
-        assert_int_equal(info.last, round - 1);
+        assert_int_equal(info.last_index, round - 1);
         assert_int_equal(store_start(s), 0);
         fixture_log_add(&log, 1, 10, round);
         struct store_batch batch = fixture_batch(&log, 1, log.count);
@@ -313,7 +313,7 @@ static void a_full_map_is_reported_and_damages_nothing(void **state)
 
     fixture_log_cut(&log, log.count); /* nothing of the failed batch is there, its term neither */
     s = fixture_open(*state, &info);
-    assert_int_equal(info.last, log.count);
+    assert_int_equal(info.last_index, log.count);
     assert_int_equal(info.term, log.count);
     assert_int_equal(fixture_verify(s, &log), 0);
     assert_int_equal(store_start(s), 0);
@@ -362,7 +362,7 @@ static void fail_a_write(const char *dir, uint32_t entries_count)
     /* Everything that was reported, and nothing of the failed batch. */
     fixture_log_cut(&log, 2);
     struct store *s = fixture_open(dir, &info);
-    assert_int_equal(info.last, 1);
+    assert_int_equal(info.last_index, 1);
     assert_int_equal(fixture_verify(s, &log), 0);
     store_close(s);
     fixture_log_done(&log);
@@ -396,14 +396,14 @@ static uint64_t write_until_one_waits(struct store *s, struct fixture_log *log)
 
 static void await_room(struct store *s, bool low)
 {
-    struct store_space room = {.low = !low};
+    struct store_space room = {.is_low = !low};
     uint64_t none;
 
-    for (mono_ms end = mono_now_ms() + 20000; room.low != low && mono_now_ms() < end;) {
+    for (mono_ms end = mono_now_ms() + 20000; room.is_low != low && mono_now_ms() < end;) {
         assert_false(completes(s, 10, &none));
         store_space_get(s, &room);
     }
-    assert_int_equal(room.low, low);
+    assert_int_equal(room.is_low, low);
 }
 
 static void run_into_the_end_of_the_disk(void *arg)
@@ -424,7 +424,8 @@ static void run_into_the_end_of_the_disk(void *arg)
     uint64_t waits = write_until_one_waits(s, &log);
     assert_true(waits > 20);
     store_space_get(s, &room);
-    assert_true(room.low && room.wanted_bytes == 256 * 1024 && room.free_bytes < 256 * 1024);
+    assert_true(room.is_low && room.wanted_reserve_bytes == 256 * 1024 &&
+                room.free_bytes < 256 * 1024);
     assert_non_null(strstr(room.path, "/log"));
     store_stats_get(s, &stats);
     assert_true(stats.free_bytes < 256 * 1024);
@@ -434,10 +435,10 @@ static void run_into_the_end_of_the_disk(void *arg)
     assert_int_equal(seq, waits);
     await_room(s, false);
     store_space_get(s, &room);
-    assert_true(room.log_bytes >= room.wanted_bytes / 2);
+    assert_true(room.log_reserved_bytes >= room.wanted_reserve_bytes / 2);
     store_close(s);
     s = fixture_open(dir, &info);
-    assert_int_equal(info.last, waits);
+    assert_int_equal(info.last_index, waits);
     assert_int_equal(fixture_verify(s, &log), 0);
     store_close(s);
     fixture_log_done(&log);
@@ -479,11 +480,11 @@ static void stop_without_room(void *arg)
     store_close(s);
     assert_true(mono_now_ms() - begun < 4000); /* the wait was not treated as a hanging disk */
     s = fixture_open(dir, &info);              /* the reserved space is enough for a start */
-    assert_int_equal(info.last, waits - 1);
+    assert_int_equal(info.last_index, waits - 1);
     assert_int_equal(store_start(s), 0);
     await_room(s, true);
     const struct store_batch vote = {
-        .seq = 1, .hard_set = true, .cluster = {.bytes = {0xc1}}, .term = 2, .vote = 1};
+        .seq = 1, .has_hard_state = true, .cluster = {.bytes = {0xc1}}, .term = 2, .vote = 1};
     store_submit(s, &vote); /* this needs no space */
     assert_true(completes(s, 20000, &seq));
     store_close(s);

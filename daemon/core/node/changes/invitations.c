@@ -11,7 +11,7 @@ bool invitations_may_accept(const struct node *n, const struct peer_hello *hello
 {
     const struct raft_view view = core_view(n);
 
-    if (membership_tombstone(raft_membership(n->raft), hello->id, &hello->store)) {
+    if (membership_find_tombstone(raft_membership(n->raft), hello->id, &hello->store)) {
         return false;
     }
     return uuid_is_set(&hello->cluster) ? uuid_equal(&hello->cluster, &view.cluster) : hello->empty;
@@ -22,14 +22,15 @@ bool node_hello_is_join_query(const struct peer_hello *hello)
     return membership_is_invitation(&hello->store);
 }
 
-static int answer_with(struct peer_refusal *refusal, int code, raft_id id, const char *what)
+static int set_invitation_status(struct peer_refusal *refusal, int code, raft_id id,
+                                 const char *what)
 {
     (void)snprintf(refusal->why, PEER_WHY_SIZE, "the invitation of node %" PRIu32 " %s", id, what);
     return code;
 }
 
-int invitations_answer(const struct node *n, const struct peer_hello *hello,
-                       struct peer_refusal *refusal)
+int invitations_answer_query(const struct node *n, const struct peer_hello *hello,
+                             struct peer_refusal *refusal)
 {
     const struct raft_membership *m = raft_membership(n->raft);
     const struct raft_member *member = membership_find(m, hello->id);
@@ -38,14 +39,14 @@ int invitations_answer(const struct node *n, const struct peer_hello *hello,
         return 0;
     }
     if (member) {
-        return membership_is_invitation(&member->store)
-                   ? answer_with(refusal, -RD_ENOT_READY, hello->id, "is open")
-                   : answer_with(refusal, -RD_EALREADY_MEMBER, hello->id, "was taken up");
+        return membership_is_invitation(&member->store_id)
+                   ? set_invitation_status(refusal, -RD_ENOT_READY, hello->id, "is open")
+                   : set_invitation_status(refusal, -RD_EALREADY_MEMBER, hello->id, "was taken up");
     }
-    return membership_tombstone(m, hello->id, NULL)
-               ? answer_with(refusal, -RD_EREMOVED, hello->id,
-                             "was withdrawn, or the node was removed")
-               : answer_with(refusal, -RD_ENOT_FOUND, hello->id, "is not known here");
+    return membership_find_tombstone(m, hello->id, NULL)
+               ? set_invitation_status(refusal, -RD_EREMOVED, hello->id,
+                                       "was withdrawn, or the node was removed")
+               : set_invitation_status(refusal, -RD_ENOT_FOUND, hello->id, "is not known here");
 }
 
 /* On the leader, binds an invitation to the node that answers at its address. If the core refuses
@@ -56,14 +57,14 @@ void invitations_turn(struct node *n)
 
     for (uint32_t i = 0; i < m->members_count; i++) {
         const struct raft_member *member = &m->members[i];
-        if (!membership_is_invitation(&member->store) || member->id == n->config.raft.id ||
+        if (!membership_is_invitation(&member->store_id) || member->id == n->config.raft.id ||
             !address_works(n, member)) {
             continue;
         }
         const struct peer_hello *hello = node_peer_hello(n, member->id);
-        if (invitations_may_accept(n, hello) && core_may_change(n)) {
+        if (invitations_may_accept(n, hello) && core_may_change_members(n)) {
             const struct raft_change c = {
-                .kind = RAFT_CHANGE_ACCEPT_INVITE, .id = member->id, .store = hello->store};
+                .kind = RAFT_CHANGE_ACCEPT_INVITE, .id = member->id, .store_id = hello->store};
             core_step(n, &(struct raft_event){.type = RAFT_EV_CHANGE, .change = &c});
             return; /* one change at a time */
         }

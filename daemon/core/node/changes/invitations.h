@@ -8,8 +8,8 @@
 bool invitations_may_accept(const struct node *n, const struct peer_hello *hello);
 /* If the hello asks about an invitation, returns the error code that encodes its state, and fills
  * in the text of `refusal`. Otherwise returns 0. */
-int invitations_answer(const struct node *n, const struct peer_hello *hello,
-                       struct peer_refusal *refusal);
+int invitations_answer_query(const struct node *n, const struct peer_hello *hello,
+                             struct peer_refusal *refusal);
 void invitations_turn(struct node *n);
 
 #endif

@@ -5,7 +5,7 @@ const struct uuid *node_member_store(const struct node *n, raft_id id)
 {
     const struct raft_member *member = membership_find(raft_membership(n->raft), id);
 
-    return member ? &member->store : NULL;
+    return member ? &member->store_id : NULL;
 }
 
 bool node_is_leaving(const struct node *n, raft_id id)
@@ -14,27 +14,29 @@ bool node_is_leaving(const struct node *n, raft_id id)
 }
 
 /* Returns the member that the change removes, or 0 if it removes none. */
-static raft_id leaver_of(const struct peer_change *c)
+static raft_id member_to_remove(const struct peer_change *c)
 {
     return c->kind == PEER_CHANGE_REMOVE ? c->id : c->replaces;
 }
 
-static bool needs_drain(const struct node *n, const struct peer_change *c)
+static bool depends_on_drain(const struct node *n, const struct peer_change *c)
 {
-    return c->drained_at && membership_find(raft_membership_committed(n->raft), leaver_of(c));
+    return c->drain_revision &&
+           membership_find(raft_membership_committed(n->raft), member_to_remove(c));
 }
 
-bool leaving_has_lapsed(const struct node *n, const struct peer_change *c)
+bool leaving_drain_has_ended(const struct node *n, const struct peer_change *c)
 {
-    return needs_drain(n, c) && leaving_flag_revision(n->state, leaver_of(c)) != c->drained_at;
+    return depends_on_drain(n, c) &&
+           leaving_flag_revision(n->state, member_to_remove(c)) != c->drain_revision;
 }
 
 /* Returns true unless the leader has confirmed that the drain lasts. Only its answer counts,
  * because this node may not have applied the end of the lease yet. */
-bool leaving_is_unsure(const struct node *n, const struct peer_change *c,
-                       const struct drain_renewal *l)
+bool leaving_drain_unconfirmed(const struct node *n, const struct peer_change *c,
+                               const struct drain_renewal *l)
 {
-    return needs_drain(n, c) && n->now >= l->sure_until;
+    return depends_on_drain(n, c) && n->now >= l->confirmed_until;
 }
 
 mono_ms leaving_deadline(const struct node *n, const struct drain_renewal *l)
@@ -45,10 +47,10 @@ mono_ms leaving_deadline(const struct node *n, const struct drain_renewal *l)
 }
 
 /* Renews the lease of the drain. This includes a forced removal, although that has no
- * `drained_at`. */
-void leaving_renew(struct node *n, const struct peer_change *c, struct drain_renewal *l)
+ * `drain_revision`. */
+void leaving_renew_drain_lease(struct node *n, const struct peer_change *c, struct drain_renewal *l)
 {
-    const uint64_t lease = leaving_flag_lease(n->state, leaver_of(c));
+    const uint64_t lease = leaving_flag_lease(n->state, member_to_remove(c));
     const struct raft_view view = core_view(n);
     const bool is_due = l->term != view.term || leaving_deadline(n, l) == UINT64_MAX;
 
@@ -57,13 +59,13 @@ void leaving_renew(struct node *n, const struct peer_change *c, struct drain_ren
     }
     struct peer_leases *ask = mem_zalloc(peer_leases_size(1));
     /* a resend keeps its seq, or a slow answer would never count */
-    if (!l->open_since || l->term != view.term) {
+    if (!l->unanswered_since || l->term != view.term) {
         l->seq = ++n->keepalives.seq;
-        l->open_since = n->now;
+        l->unanswered_since = n->now;
     }
     l->term = view.term;
     l->sent_at = n->now;
-    ask->process = n->config.process;
+    ask->requester_process = n->config.process_nonce;
     ask->items[ask->count++] = (struct peer_lease){.seq = l->seq, .id = lease, .renews = true};
     *output_send(n, view.leader) = (struct peer_msg){.type = PEER_LEASES, .leases = ask};
 }
@@ -73,9 +75,9 @@ void leaving_renew(struct node *n, const struct peer_change *c, struct drain_ren
 void leaving_on_reply(const struct node *n, struct drain_renewal *l,
                       const struct peer_leases *reply)
 {
-    if (reply->process == n->config.process && reply->count && reply->items[0].seq == l->seq &&
-        l->open_since) {
-        l->sure_until = l->open_since + reply->items[0].remaining_ms / 4;
-        l->open_since = 0;
+    if (reply->requester_process == n->config.process_nonce && reply->count &&
+        reply->items[0].seq == l->seq && l->unanswered_since) {
+        l->confirmed_until = l->unanswered_since + reply->items[0].remaining_ms / 4;
+        l->unanswered_since = 0;
     }
 }

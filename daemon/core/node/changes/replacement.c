@@ -10,10 +10,11 @@ static bool has_or_awaits_vote(const struct raft_member *m)
 
 /* Checks that the member to replace exists. Only a repeated request may name a removed member,
  * because a tombstone has no role to pass on. */
-int replacement_check(const struct node *n, const struct peer_change *c, char why[PEER_WHY_SIZE])
+int replacement_check_old_member(const struct node *n, const struct peer_change *c,
+                                 char why[PEER_WHY_SIZE])
 {
     const struct raft_membership *m = raft_membership(n->raft);
-    const bool was_removed = membership_tombstone(m, c->replaces, NULL);
+    const bool was_removed = membership_find_tombstone(m, c->replaces, NULL);
 
     if (membership_find(m, c->replaces) || (was_removed && membership_find(m, c->id))) {
         return 0;
@@ -25,7 +26,7 @@ int replacement_check(const struct node *n, const struct peer_change *c, char wh
     return -RD_ENOT_FOUND;
 }
 
-bool replacement_is_learner(const struct node *n, const struct peer_change *c)
+bool replacement_stays_learner(const struct node *n, const struct peer_change *c)
 {
     const struct raft_membership *m = raft_membership(n->raft);
     const struct raft_member *old = membership_find(m, c->replaces),
@@ -36,21 +37,21 @@ bool replacement_is_learner(const struct node *n, const struct peer_change *c)
 
 /* Demotes a silent old voter first, because a promotion beside it could enlarge the quorum.
  * Otherwise promotes the learner directly. */
-bool replacement_pass_vote(const struct node *n, const struct peer_change *c,
-                           struct raft_change *out)
+bool replacement_plan_vote_move(const struct node *n, const struct peer_change *c,
+                                struct raft_change *out)
 {
     const bool is_other_voter = membership_is_voter(raft_membership(n->raft), c->replaces) &&
                                 c->replaces != n->config.raft.id;
     struct raft_peer_view old = {0};
 
     if (is_other_voter && contact_silent_ms(n, c->replaces, n->now)) {
-        *out =
-            (struct raft_change){.kind = RAFT_CHANGE_DEMOTE, .id = c->replaces, .successor = c->id};
+        *out = (struct raft_change){
+            .kind = RAFT_CHANGE_DEMOTE, .id = c->replaces, .learner_to_promote = c->id};
         return true;
     }
     *out = (struct raft_change){.kind = RAFT_CHANGE_PROMOTE, .id = c->id};
-    (void)raft_peer_view(n->raft, c->replaces, &old);
-    return !is_other_voter || old.contact != 0;
+    (void)raft_get_peer_view(n->raft, c->replaces, &old);
+    return !is_other_voter || old.last_reply_at != 0;
 }
 
 void replacement_explain_limit(const struct node *n, const struct peer_change *c,

@@ -11,24 +11,24 @@ enum { RECONNECT_MS = 4000 };
 
 void node_set_replace_after(struct node *n, uint64_t ms)
 {
-    n->spares.after_ms = ms;
+    n->voter_replacement.replace_after_ms = ms;
 }
 
-uint64_t node_replace_after(const struct node *n)
+uint64_t node_replace_voter_after(const struct node *n)
 {
-    return n->spares.after_ms;
+    return n->voter_replacement.replace_after_ms;
 }
 
 /* ---- The voter ---- */
 
 static bool is_in_maintenance(const struct node *n, raft_id id)
 {
-    return node_in_maintenance(n, &(struct permit){0}) == id;
+    return node_maintenance_member(n, &(struct permit){0}) == id;
 }
 
 bool node_voter_is_down(const struct node *n, const struct node_member_health *m, uint64_t after_ms)
 {
-    const bool has_failed = node_dropped_ms_ago(n, m->id) <= m->silent_ms;
+    const bool has_failed = node_voter_dropout_ms_ago(n, m->id) <= m->silent_ms;
 
     return m->role == RAFT_VOTER && m->silent_ms >= after_ms &&
            (has_failed || m->silent_ms >= NODE_REBOOT_MS) && !is_in_maintenance(n, m->id);
@@ -37,18 +37,18 @@ bool node_voter_is_down(const struct node *n, const struct node_member_health *m
 /* Returns true if the silent voter probably runs, and only the leader cannot reach it. The links
  * to a process that hangs stay up, so they prove nothing if it also accepts the leader's
  * connections. */
-static bool is_reachable(const struct node *n, raft_id voter)
+static bool is_reachable_by_others(const struct node *n, raft_id voter)
 {
-    const struct node_peer *peer = known_find(n, voter);
+    const struct node_peer *peer = known_find_peer(n, voter);
     const struct failed_dial *dial = refusals_failed_dial(n, voter);
-    const bool hangs = (peer && peer->up) || (dial && dial->is_mute);
+    const bool hangs = (peer && peer->is_link_up) || (dial && dial->accepted_but_silent);
 
     return !hangs && drops_is_reached_by_another(n, voter);
 }
 
 /* ---- The learner ---- */
 
-struct sites node_sites(const struct node *n, raft_id leaver, raft_id newcomer)
+struct sites node_voter_sites(const struct node *n, raft_id leaver, raft_id newcomer)
 {
     const struct raft_membership *m = raft_membership(n->raft);
     struct sites sites = {0};
@@ -56,7 +56,7 @@ struct sites node_sites(const struct node *n, raft_id leaver, raft_id newcomer)
     for (const struct raft_member *each = m->members; each < m->members + m->members_count;
          each++) {
         if (each->role == RAFT_VOTER ? each->id != leaver : each->id == newcomer) {
-            sites_add(&sites, node_member_site(n, each->id));
+            sites_add_voter(&sites, node_member_site(n, each->id));
         }
     }
     return sites;
@@ -64,9 +64,9 @@ struct sites node_sites(const struct node *n, raft_id leaver, raft_id newcomer)
 
 static bool depends_on_a_site(const struct node *n, raft_id leaver, raft_id newcomer)
 {
-    const struct sites sites = node_sites(n, leaver, newcomer);
+    const struct sites sites = node_voter_sites(n, leaver, newcomer);
 
-    return sites_depend_on_one(&sites);
+    return sites_quorum_depends_on_one(&sites);
 }
 
 /* Returns true if the learner could not take over an application that the voter had. A shutdown
@@ -75,17 +75,19 @@ static bool depends_on_a_site(const struct node *n, raft_id leaver, raft_id newc
 static bool lacks_application(const struct node *n, raft_id voter, raft_id learner)
 {
     const struct application_table *t = node_applications(n);
-    const uint32_t place = table_index_of(t, voter);
+    const uint32_t place = table_member_index(t, voter);
     const bool is_known = place < t->members_count && t->members[place].has_instance_list;
 
     TABLE_EACH (a, t) {
-        const struct instance_status *old = &a->on[place], *own = table_status_on(t, a, learner);
-        const bool had =
-            !is_known || instance_is_connected(old) || instance_ended_ms(old) != APPLICATION_NEVER;
-        const bool counts = a->state != APPLICATION_NONE && a->rank != APPLICATION_TIMED &&
-                            !a->is_stray && !a->is_lone_name;
+        const struct instance_status *old = &a->by_member[place],
+                                     *own = table_instance_status(t, a, learner);
+        const bool had = !is_known || instance_is_connected(old) ||
+                         instance_ended_ms_ago(old) != APPLICATION_NEVER;
+        const bool counts = a->state != APPLICATION_NONE &&
+                            a->privilege_rank != APPLICATION_TIMED && !a->is_ad_hoc_program &&
+                            !a->is_lone_unlisted_name;
 
-        if (had && counts && (!instance_replaces(own, old) || own->needs_repair)) {
+        if (had && counts && (!instance_can_replace(own, old) || own->needs_repair)) {
             return true;
         }
     }
@@ -93,32 +95,32 @@ static bool lacks_application(const struct node *n, raft_id voter, raft_id learn
 }
 
 /* Returns how many failures the voters that can write would tolerate together with this member. */
-static uint32_t tolerated_with(const struct node_health *health, const struct mesh *mesh,
-                               raft_id id)
+static uint32_t failures_tolerated_with(const struct node_health *health, const struct mesh *mesh,
+                                        raft_id id)
 {
-    struct mesh_voters voters = {.need = health->need};
+    struct mesh_voters voters = {.quorum_size = health->quorum_size};
 
     MEMBER_EACH (m, health) {
         if (m->id == id || (m->role == RAFT_VOTER && raft_can_write(m->ability))) {
             voters.ids[voters.count++] = m->id;
         }
     }
-    return mesh_failures_tolerated(mesh, MESH_NOW, &voters, health->by);
+    return mesh_failures_tolerated(mesh, MESH_NOW, &voters, health->reported_by);
 }
 
-static bool lacks_links(const struct node *n, const struct node_health *health, raft_id voter,
-                        raft_id learner)
+static bool learner_has_worse_links(const struct node *n, const struct node_health *health,
+                                    raft_id voter, raft_id learner)
 {
     struct node_links links;
 
     node_links_get(n, health, &links);
-    return tolerated_with(health, &links.mesh, learner) <
-           tolerated_with(health, &links.mesh, voter);
+    return failures_tolerated_with(health, &links.mesh, learner) <
+           failures_tolerated_with(health, &links.mesh, voter);
 }
 
 /* Returns why raftd would not make this swap by itself, or NULL if it would. */
-static const char *obstacle_of(const struct node *n, const struct node_health *health,
-                               raft_id voter, raft_id learner)
+static const char *find_swap_obstacle(const struct node *n, const struct node_health *health,
+                                      raft_id voter, raft_id learner)
 {
     const struct peer_host old = node_member_host(n, voter), own = node_member_host(n, learner);
 
@@ -135,20 +137,20 @@ static const char *obstacle_of(const struct node *n, const struct node_health *h
     if (depends_on_a_site(n, voter, learner) && !depends_on_a_site(n, 0, 0)) {
         return "would give its site the quorum";
     }
-    if (drops_of(n, learner).count == PEER_DROPS_MAX) {
+    if (drops_of_member(n, learner).count == PEER_DROPS_MAX) {
         return "has dropped out too often";
     }
-    return lacks_links(n, health, voter, learner) ? "lacks a link to a voter" : NULL;
+    return learner_has_worse_links(n, health, voter, learner) ? "lacks a link to a voter" : NULL;
 }
 
-static bool could_vote(const struct node *n, const struct node_member_health *m)
+static bool is_eligible_spare(const struct node *n, const struct node_member_health *m)
 {
     return m->role == RAFT_LEARNER && m->ability == RAFT_HEALTHY && !is_in_maintenance(n, m->id) &&
            !node_has_finding(n, m->id, PROBLEM_FILES_DAMAGED);
 }
 
-struct node_spare node_spare_for(const struct node *n, const struct node_health *health,
-                                 raft_id voter, uint32_t *taken)
+struct node_spare node_choose_spare(const struct node *n, const struct node_health *health,
+                                    raft_id voter, uint32_t *taken)
 {
     struct node_spare best = {0};
     uint32_t best_score = 0, best_bit = 0;
@@ -156,10 +158,10 @@ struct node_spare node_spare_for(const struct node *n, const struct node_health 
     MEMBER_EACH (m, health) {
         const uint32_t bit = 1U << (m - health->members);
 
-        if (!could_vote(n, m) || *taken & bit) {
+        if (!is_eligible_spare(n, m) || *taken & bit) {
             continue;
         }
-        const struct node_spare spare = {m->id, obstacle_of(n, health, voter, m->id)};
+        const struct node_spare spare = {m->id, find_swap_obstacle(n, health, voter, m->id)};
         const bool is_near = sites_are_same(node_member_site(n, m->id), node_member_site(n, voter));
         const uint32_t score =
             1 + 4U * !spare.obstacle + 2U * !depends_on_a_site(n, voter, m->id) + is_near;
@@ -177,15 +179,15 @@ struct node_spare node_spare_for(const struct node *n, const struct node_health 
 /* ---- The swap ---- */
 
 /* Returns true if an operator is changing the members, or if a promotion is about to happen. */
-static bool is_changing(const struct node *n, const struct node_health *health)
+static bool is_membership_changing(const struct node *n, const struct node_health *health)
 {
     MEMBER_EACH (m, health) {
         if (node_is_leaving(n, m->id) ||
-            (m->answers && membership_find(raft_membership(n->raft), m->id)->auto_promote)) {
+            (m->is_reachable && membership_find(raft_membership(n->raft), m->id)->auto_promote)) {
             return true;
         }
     }
-    for (const struct node_task *t = n->tasks.items; t && t < n->tasks.items + n->tasks.count;
+    for (const struct change_task *t = n->tasks.items; t && t < n->tasks.items + n->tasks.count;
          t++) {
         if (t->state != NODE_TASK_OVER && n->now < t->alive_until) {
             return true;
@@ -198,26 +200,27 @@ static bool is_changing(const struct node *n, const struct node_health *health)
  * during a partition or an election says little. */
 static bool has_led_long_enough(const struct node *n)
 {
-    return n->drops.majority_since &&
-           n->now >= n->drops.majority_since + min_u64(n->spares.after_ms, RECONNECT_MS);
+    return n->voter_dropouts.majority_since &&
+           n->now >= n->voter_dropouts.majority_since +
+                         min_u64(n->voter_replacement.replace_after_ms, RECONNECT_MS);
 }
 
 /* Returns the swap that is due. Its id is 0 if there is none. */
-static struct raft_change due_swap(const struct node *n)
+static struct raft_change find_due_swap(const struct node *n)
 {
     struct node_health health;
 
     node_health_get(n, n->now, &health);
     MEMBER_EACH (m, &health) {
-        if (!node_voter_is_down(n, m, n->spares.after_ms) || is_reachable(n, m->id) ||
-            is_changing(n, &health)) {
+        if (!node_voter_is_down(n, m, n->voter_replacement.replace_after_ms) ||
+            is_reachable_by_others(n, m->id) || is_membership_changing(n, &health)) {
             continue;
         }
-        const struct node_spare spare = node_spare_for(n, &health, m->id, &(uint32_t){0});
+        const struct node_spare spare = node_choose_spare(n, &health, m->id, &(uint32_t){0});
 
         if (spare.id && !spare.obstacle) {
             return (struct raft_change){
-                .kind = RAFT_CHANGE_DEMOTE, .id = m->id, .successor = spare.id};
+                .kind = RAFT_CHANGE_DEMOTE, .id = m->id, .learner_to_promote = spare.id};
         }
     }
     return (struct raft_change){0};
@@ -227,24 +230,25 @@ static struct raft_change due_swap(const struct node *n)
  * leader has a turn for each heartbeat. */
 void spares_turn(struct node *n)
 {
-    struct spares *s = &n->spares;
+    struct spares *s = &n->voter_replacement;
 
-    if (!s->after_ms || n->now < s->check_at) {
+    if (!s->replace_after_ms || n->now < s->next_check_at) {
         return;
     }
-    const raft_index trial = s->trial;
-    struct raft_change swap =
-        core_may_change(n) && has_led_long_enough(n) ? due_swap(n) : (struct raft_change){0};
+    const raft_index trial = s->trial_entry_index;
+    struct raft_change swap = core_may_change_members(n) && has_led_long_enough(n)
+                                  ? find_due_swap(n)
+                                  : (struct raft_change){0};
 
-    s->check_at = n->now + n->config.raft.heartbeat_ms / 2;
-    s->trial = 0;
+    s->next_check_at = n->now + n->config.raft.heartbeat_ms / 2;
+    s->trial_entry_index = 0;
     if (!swap.id) {
         return;
     }
-    swap.trial = trial ? trial : RAFT_TRIAL_WANTED;
+    swap.trial_entry_index = trial ? trial : RAFT_TRIAL_WANTED;
     core_step(n, &(struct raft_event){.type = RAFT_EV_CHANGE, .change = &swap});
-    if (n->fx.lacks_trial) {
-        s->trial = trial ? trial : change_server_begin_trial(n);
+    if (n->fx.needs_trial_entry) {
+        s->trial_entry_index = trial ? trial : change_server_append_trial(n);
     }
 }
 
@@ -252,7 +256,7 @@ void spares_turn(struct node *n)
 
 static bool is_asked_to_replace(const struct node *n, raft_id voter)
 {
-    for (const struct node_task *t = n->tasks.items; t && t < n->tasks.items + n->tasks.count;
+    for (const struct change_task *t = n->tasks.items; t && t < n->tasks.items + n->tasks.count;
          t++) {
         if (t->change.replaces == voter) {
             return true;
@@ -263,16 +267,16 @@ static bool is_asked_to_replace(const struct node *n, raft_id voter)
 
 /* Reports a swap on the leader that applies its entry, because the leader that appended it may have
  * died. */
-void spares_applied(struct node *n, const struct raft_membership *m)
+void spares_report_applied_swap(struct node *n, const struct raft_membership *m)
 {
     if (core_view(n).state != RAFT_LEADER || m->index == 1) {
         return;
     }
     struct raft_membership *before = mem_zalloc(sizeof *before);
-    struct node_swap swap = {.index = m->index};
-    struct raft_point point;
+    struct node_voter_swap swap = {.index = m->index};
+    struct raft_log_point point;
 
-    raft_point_get(n->raft, m->index - 1, &point);
+    raft_get_log_point(n->raft, m->index - 1, &point);
     if (point.membership) {
         (void)membership_decode(point.membership->data, point.membership->size, 0, before);
     }
@@ -283,7 +287,7 @@ void spares_applied(struct node *n, const struct raft_membership *m)
         swap.learner = was && !was->auto_promote && is->auto_promote ? is->id : swap.learner;
     }
     if (swap.voter && swap.learner && !is_asked_to_replace(n, swap.voter)) {
-        n->out.swap = swap;
+        n->out.voter_swap = swap;
     }
     raft_point_done(&point);
     mem_free(before);

@@ -11,15 +11,15 @@
 struct node;
 
 struct spares {
-    uint64_t after_ms; /* the setting; 0: off */
-    mono_ms check_at;  /* a swap that is not possible yet is considered again at this time */
+    uint64_t replace_after_ms; /* the setting; 0: off */
+    mono_ms next_check_at; /* a swap that is not possible yet is considered again at this time */
     /* the trial entry of the swap that is due, as in struct raft_change; 0 if there is none */
-    raft_index trial;
+    raft_index trial_entry_index;
 };
 
 void spares_turn(struct node *n);
 /* Reports a swap of a voter for a learner in this turn's output, if the membership `m`, which was
  * just applied, begins one. */
-void spares_applied(struct node *n, const struct raft_membership *m);
+void spares_report_applied_swap(struct node *n, const struct raft_membership *m);
 
 #endif

@@ -21,39 +21,39 @@ enum node_task_state {
     NODE_TASK_OVER,     /* the final answer was sent, and is kept for repeats */
 };
 
-struct node_task {
+struct change_task {
     raft_id origin; /* the node that asks */
     struct peer_change change;
     enum node_task_state state;
-    raft_index trial;   /* see raft_change */
-    raft_term leads_in; /* the term in which this node was asked */
+    raft_index trial_entry_index; /* see raft_change */
+    raft_term leader_term;        /* the term in which this node was asked */
     mono_ms asked_at;
     mono_ms alive_until; /* the task stops unless the origin repeats its request before this time */
     mono_ms retry_at; /* when to run the task again; UINT64_MAX while it waits for its handover */
     mono_ms dial_since;
     bool lacks_tls; /* passed on in its refusal */
     /* the member to change is the leader: it hands over, and its successor makes the change */
-    bool hands_over;
+    bool needs_handover;
     struct peer_change_reply reply; /* the last answer */
     mono_ms replied_at;
 };
 
 /* Returns the interval at which `origin` repeats its request: its own election timeout, or ours if
  * that is longer. */
-mono_ms task_interval(const struct node *n, raft_id origin);
+mono_ms task_resend_interval(const struct node *n, raft_id origin);
 
-void task_reply(struct node *n, const struct node_task *t, struct peer_change_reply *reply);
-bool task_finish(struct node *n, struct node_task *t, struct peer_change_reply *reply);
-bool task_done(struct node *n, struct node_task *t, raft_index index, enum raft_role role);
-bool task_refuse(struct node *n, struct node_task *t, int code, const char *format, ...)
+void task_reply(struct node *n, const struct change_task *t, struct peer_change_reply *reply);
+bool task_finish(struct node *n, struct change_task *t, struct peer_change_reply *reply);
+bool task_succeed(struct node *n, struct change_task *t, raft_index index, enum raft_role role);
+bool task_refuse(struct node *n, struct change_task *t, int code, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
-bool task_progress(struct node *n, struct node_task *t, enum peer_change_step step,
-                   raft_index match, raft_index last);
-bool task_report_handover(struct node *n, struct node_task *t);
+bool task_send_progress(struct node *n, struct change_task *t, enum peer_change_step step,
+                        raft_index match, raft_index last);
+bool task_report_handover(struct node *n, struct change_task *t);
 
 /* Returns true if this refusal of a change that had begun means that the change was undone. A
  * learner that is merely not promoted yet stays a member. */
-static inline bool task_is_undone(const struct peer_change *c, int code)
+static inline bool task_error_means_undone(const struct peer_change *c, int code)
 {
     return c->kind != PEER_CHANGE_TRANSFER &&
            !(c->kind == PEER_CHANGE_ADD && code == -RD_ENOT_CAUGHT_UP);

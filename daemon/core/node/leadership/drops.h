@@ -8,24 +8,24 @@
 
 struct node;
 
-struct member_drops {
+struct member_dropouts {
     raft_id id;
-    raft_index session;         /* distinguishes members that were added with the same id */
-    struct peer_drops reported; /* the ages are relative to `at` */
-    mono_ms at;
+    raft_index membership_session;     /* distinguishes members that were added with the same id */
+    struct peer_dropouts dropout_ages; /* the ages are relative to `stored_at` */
+    mono_ms stored_at;
 };
 
-struct drops {
-    struct member_drops rows[RAFT_MEMBERS_MAX];
+struct dropout_table {
+    struct member_dropouts by_member[RAFT_MEMBERS_MAX];
     mono_ms majority_since; /* since when this leader has had a majority; 0 if it has none */
 };
 
 /* On the leader, records the members that have just stopped answering. Call it in each turn. */
 void drops_turn(struct node *n);
 /* Returns the recent times at which a member stopped answering, as ages from now. */
-struct peer_drops drops_of(const struct node *n, raft_id id);
+struct peer_dropouts drops_of_member(const struct node *n, raft_id id);
 /* Stores the list of times at which a member stopped answering. Ignores an id that is no member. */
-void drops_store(struct node *n, raft_id id, const struct peer_drops *drops);
+void drops_store(struct node *n, raft_id id, const struct peer_dropouts *drops);
 /* On the leader, returns true if another member that answers has a link to member `id`. */
 bool drops_is_reached_by_another(const struct node *n, raft_id id);
 

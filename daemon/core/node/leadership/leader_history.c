@@ -42,14 +42,14 @@ static const struct {
     [LEADER_HISTORY_GONE] = {"leader_lost", "# disconnected, and could not be dialled"},
 };
 
-const char *leader_history_word(const struct leader_history_change *change)
+const char *leader_history_cause_word(const struct leader_history_change *change)
 {
     return causes[change->cause].word;
 }
 
 static const struct {
     const char *word;
-    const char *before, *after; /* text around the application's name */
+    const char *text_before_name, *text_after_name; /* text around the application's name */
 } reason_texts[HANDOVER_REASONS] = {
     [HANDOVER_REASON_LINKS] = {"links", "it lacked a link", NULL},
     [HANDOVER_REASON_ABSENT] = {"absent", "it had no application", ""},
@@ -72,17 +72,17 @@ void leader_history_put_reason(const struct leader_history_change *change, const
 {
     for (const char *c = causes[change->cause].reason; *c; c++) {
         if (*c == '#') {
-            buf_put_str(out, human_member(change->previous, previous, false).text);
+            buf_put_str(out, human_member_name(change->previous_leader, previous, false).text);
         } else {
             buf_put_u8(out, (uint8_t)*c);
         }
     }
-    if (reason_texts[change->reason].before) {
-        buf_printf(out, "; %s", reason_texts[change->reason].before);
+    if (reason_texts[change->reason].text_before_name) {
+        buf_printf(out, "; %s", reason_texts[change->reason].text_before_name);
     }
-    if (reason_texts[change->reason].after) {
+    if (reason_texts[change->reason].text_after_name) {
         buf_printf(out, "%s%s%s", change->application[0] ? " " : "", change->application,
-                   reason_texts[change->reason].after);
+                   reason_texts[change->reason].text_after_name);
     }
 }
 
@@ -91,7 +91,7 @@ void leader_history_put_reason(const struct leader_history_change *change, const
 /* Returns the index in the ring of the change with this number. */
 static uint32_t ring_index(const struct leader_history *c, uint32_t number)
 {
-    return (c->first + number) % LEADER_HISTORY_MAX;
+    return (c->oldest_index + number) % LEADER_HISTORY_MAX;
 }
 
 const struct leader_history_change *leader_history_get(const struct leader_history *c,
@@ -101,25 +101,25 @@ const struct leader_history_change *leader_history_get(const struct leader_histo
 }
 
 /* Returns the last change. The history must not be empty. */
-static const struct leader_history_change *newest(const struct leader_history *c)
+static const struct leader_history_change *newest_change(const struct leader_history *c)
 {
     return leader_history_get(c, c->count - 1);
 }
 
 /* Appends a change to the history. If the ring is full, the oldest change is dropped. */
-static void push(struct leader_history *c, struct leader_history_change change)
+static void append_change(struct leader_history *c, struct leader_history_change change)
 {
     c->ring[ring_index(c, c->count)] = change;
     if (c->count < LEADER_HISTORY_MAX) {
         c->count++;
     } else {
-        c->first = ring_index(c, 1);
+        c->oldest_index = ring_index(c, 1);
     }
     if (change.leader) {
         c->leader = change.leader;
         c->term = change.term;
     }
-    c->edits++;
+    c->edit_count++;
 }
 
 /* Returns a history entry that says that no leader is known from `at_ms` on. */
@@ -128,9 +128,9 @@ static struct leader_history_change leaderless_change(const struct leader_histor
                                                       raft_term term, uint64_t at_ms)
 {
     return (struct leader_history_change){.at_ms = at_ms,
-                                          .gap_ms = LEADER_HISTORY_NO_GAP,
+                                          .leaderless_ms = LEADER_HISTORY_NO_GAP,
                                           .term = term,
-                                          .previous = c->leader,
+                                          .previous_leader = c->leader,
                                           .cause = cause};
 }
 
@@ -139,186 +139,197 @@ static struct leader_history_change leaderless_change(const struct leader_histor
 /* Appends a period without a leader that began at `since` and was noticed only now. The monotonic
  * clock and the wall clock drift apart, so the entry's time is kept from falling before the last
  * change. */
-static void push_since(struct leader_history *c, const struct leader_history_facts *f,
-                       enum leader_history_cause cause, mono_ms since)
+static void append_leaderless_since(struct leader_history *c, const struct leader_history_facts *f,
+                                    enum leader_history_cause cause, mono_ms since)
 {
     uint64_t at_ms = f->wall_ms - min_u64(f->now - since, f->wall_ms);
 
-    if (at_ms < newest(c)->at_ms && newest(c)->at_ms <= f->wall_ms) {
-        at_ms = newest(c)->at_ms;
+    if (at_ms < newest_change(c)->at_ms && newest_change(c)->at_ms <= f->wall_ms) {
+        at_ms = newest_change(c)->at_ms;
     }
-    push(c, leaderless_change(c, cause, newest(c)->term, at_ms));
+    append_change(c, leaderless_change(c, cause, newest_change(c)->term, at_ms));
     c->changed_at = f->now;
 }
 
 /* Appends a period without a leader, unless the last change already has this cause. */
-static void push_once(struct leader_history *c, const struct leader_history_facts *f,
-                      enum leader_history_cause cause)
+static void append_leaderless_once(struct leader_history *c, const struct leader_history_facts *f,
+                                   enum leader_history_cause cause)
 {
-    if (newest(c)->cause != cause) {
-        push(c, leaderless_change(c, cause, f->term, f->wall_ms));
+    if (newest_change(c)->cause != cause) {
+        append_change(c, leaderless_change(c, cause, f->term, f->wall_ms));
     }
 }
 
 /* Returns true if the last known leader has offered its leadership to a successor. */
-static bool was_offered(const struct leader_history *c, const struct leader_history_facts *f)
+static bool has_offered_handover(const struct leader_history *c,
+                                 const struct leader_history_facts *f)
 {
-    return f->offer.to && f->offer.term == c->term;
+    return f->handover_offer.successor && f->handover_offer.term == c->term;
 }
 
 /* Returns the cause that explains why this node no longer has its last leader. */
-static enum leader_history_cause why_lost(const struct leader_history *c,
-                                          const struct leader_history_facts *f)
+static enum leader_history_cause leader_loss_cause(const struct leader_history *c,
+                                                   const struct leader_history_facts *f)
 {
-    if (was_offered(c, f)) {
+    if (has_offered_handover(c, f)) {
         return LEADER_HISTORY_ELECTING;
     }
-    if (f->disk == PEER_DISK_STALLED && f->is_linked) {
+    if (f->leader_disk == PEER_DISK_STALLED && f->has_link_to_leader) {
         return LEADER_HISTORY_STALLED;
     }
     if (c->leader == f->self) {
-        return f->has_expired ? LEADER_HISTORY_EXPIRED : LEADER_HISTORY_ELECTING;
+        return f->has_lease_expired ? LEADER_HISTORY_EXPIRED : LEADER_HISTORY_ELECTING;
     }
-    if (f->is_gone) {
+    if (f->is_leader_down) {
         return LEADER_HISTORY_GONE;
     }
-    if (f->now < c->led_at + f->timeout_ms) {
+    if (f->now < c->leader_last_seen_at + f->election_timeout_ms) {
         return LEADER_HISTORY_ELECTING;
     }
-    return f->is_linked ? LEADER_HISTORY_SILENT : LEADER_HISTORY_LOST;
+    return f->has_link_to_leader ? LEADER_HISTORY_SILENT : LEADER_HISTORY_LOST;
 }
 
 /* Records that the leader is gone. If a successor appears within an election timeout, the history
  * gets one change instead of two. */
-static void record_loss(struct leader_history *c, const struct leader_history_facts *f)
+static void record_leader_loss(struct leader_history *c, const struct leader_history_facts *f)
 {
-    enum leader_history_cause cause = why_lost(c, f);
+    enum leader_history_cause cause = leader_loss_cause(c, f);
 
-    if (cause == LEADER_HISTORY_SILENT && !f->leader && c->seen_at < c->led_at + f->timeout_ms) {
+    if (cause == LEADER_HISTORY_SILENT && !f->leader &&
+        c->last_turn_at < c->leader_last_seen_at + f->election_timeout_ms) {
         return; /* if this node was late, the next turn reads the heartbeats */
     }
-    if (cause != LEADER_HISTORY_ELECTING || (!f->leader && f->now >= c->led_at + f->timeout_ms)) {
-        push_since(c, f, cause, c->led_at);
+    if (cause != LEADER_HISTORY_ELECTING ||
+        (!f->leader && f->now >= c->leader_last_seen_at + f->election_timeout_ms)) {
+        append_leaderless_since(c, f, cause, c->leader_last_seen_at);
     }
 }
 
 /* Records that this node reaches no majority, after it has had the time to connect. */
-static void record_quorum(struct leader_history *c, const struct leader_history_facts *f)
+static void record_missing_quorum(struct leader_history *c, const struct leader_history_facts *f)
 {
-    bool had_time = c->led_at || f->now >= c->changed_at + LINK_TIMEOUTS * (mono_ms)f->timeout_ms;
+    bool had_time = c->leader_last_seen_at ||
+                    f->now >= c->changed_at + LINK_TIMEOUTS * (mono_ms)f->election_timeout_ms;
 
-    if (f->lacks_quorum && had_time && !newest(c)->leader) {
-        push_once(c, f, LEADER_HISTORY_NO_QUORUM);
+    if (f->lacks_quorum && had_time && !newest_change(c)->leader) {
+        append_leaderless_once(c, f, LEADER_HISTORY_NO_QUORUM);
     }
 }
 
 /* Returns true if this process was paused before this turn. A short pause counts only if the node
  * finds no leader after it. */
-static bool was_paused(const struct leader_history *c, const struct leader_history_facts *f)
+static bool was_process_paused(const struct leader_history *c, const struct leader_history_facts *f)
 {
-    return f->late_ms > (newest(c)->leader && !f->leader ? f->timeout_ms / 2 : f->timeout_ms);
+    return f->turn_delay_ms > (newest_change(c)->leader && !f->leader ? f->election_timeout_ms / 2
+                                                                      : f->election_timeout_ms);
 }
 
 /* Records the start of this process, or a pause of it. */
-static void record_absence(struct leader_history *c, const struct leader_history_facts *f)
+static void record_own_start_or_pause(struct leader_history *c,
+                                      const struct leader_history_facts *f)
 {
-    if (c->seen_at == 0) {
-        bool is_clean = c->count == 0 || newest(c)->cause == LEADER_HISTORY_STOPPED;
+    if (c->last_turn_at == 0) {
+        bool is_clean = c->count == 0 || newest_change(c)->cause == LEADER_HISTORY_STOPPED;
 
-        push(c, leaderless_change(
-                    c, is_clean ? LEADER_HISTORY_STARTED : LEADER_HISTORY_STARTED_UNCLEAN, f->term,
-                    f->wall_ms));
+        append_change(c, leaderless_change(
+                             c, is_clean ? LEADER_HISTORY_STARTED : LEADER_HISTORY_STARTED_UNCLEAN,
+                             f->term, f->wall_ms));
         c->changed_at = f->now;
-    } else if (was_paused(c, f)) {
-        push_since(c, f, LEADER_HISTORY_PAUSED, c->seen_at);
-        c->led_at = 0;
+    } else if (was_process_paused(c, f)) {
+        append_leaderless_since(c, f, LEADER_HISTORY_PAUSED, c->last_turn_at);
+        c->leader_last_seen_at = 0;
     }
 }
 
-void leader_history_stop(struct leader_history *c, uint64_t wall_ms)
+void leader_history_record_stop(struct leader_history *c, uint64_t wall_ms)
 {
-    if (c->seen_at) {
-        push(c, leaderless_change(c, LEADER_HISTORY_STOPPED, newest(c)->term, wall_ms));
+    if (c->last_turn_at) {
+        append_change(
+            c, leaderless_change(c, LEADER_HISTORY_STOPPED, newest_change(c)->term, wall_ms));
     }
 }
 
 /* ---- A leader ---- */
 
 /* Returns the cause to record for a handover, as far as this node can see it. */
-static enum leader_history_cause why_handed(const struct leader_history *c,
-                                            const struct leader_history_facts *f)
+static enum leader_history_cause handover_cause(const struct leader_history *c,
+                                                const struct leader_history_facts *f)
 {
     if (c->leader == f->self && f->is_stopping) {
         return LEADER_HISTORY_HANDED_TO_STOP;
     }
-    if (f->disk == PEER_DISK_STALLED) {
+    if (f->leader_disk == PEER_DISK_STALLED) {
         return LEADER_HISTORY_HANDED_STALLED;
     }
-    return f->disk == PEER_DISK_LOW ? LEADER_HISTORY_HANDED_LOW : LEADER_HISTORY_HANDED;
+    return f->leader_disk == PEER_DISK_LOW ? LEADER_HISTORY_HANDED_LOW : LEADER_HISTORY_HANDED;
 }
 
 /* Returns the cause that explains how the present leader came to lead. */
-static enum leader_history_cause why_leads(const struct leader_history *c,
-                                           const struct leader_history_facts *f)
+static enum leader_history_cause new_leader_cause(const struct leader_history *c,
+                                                  const struct leader_history_facts *f)
 {
     if (f->term == c->term && f->leader == c->leader) {
         return LEADER_HISTORY_RESUMED;
     }
-    if (f->is_formation) {
+    if (f->has_just_formed_cluster) {
         return LEADER_HISTORY_FORMED;
     }
-    if (was_offered(c, f) && f->term == c->term + 1) {
+    if (has_offered_handover(c, f) && f->term == c->term + 1) {
         bool has_moved = f->leader != c->leader;
 
-        if (!has_moved || f->leader == f->offer.to) {
-            return has_moved ? why_handed(c, f) : LEADER_HISTORY_NOT_HANDED;
+        if (!has_moved || f->leader == f->handover_offer.successor) {
+            return has_moved ? handover_cause(c, f) : LEADER_HISTORY_NOT_HANDED;
         }
     }
-    if (newest(c)->leader) {
+    if (newest_change(c)->leader) {
         return LEADER_HISTORY_REPLACED;
     }
     /* A node that was absent or cut off does not know when the election was. */
-    bool was_there = c->led_at && newest(c)->cause != LEADER_HISTORY_NO_QUORUM;
+    bool was_there = c->leader_last_seen_at && newest_change(c)->cause != LEADER_HISTORY_NO_QUORUM;
     return was_there || f->has_voted ? LEADER_HISTORY_ELECTED : LEADER_HISTORY_FOUND;
 }
 
 /* Returns true if the last change was a recent handover without a stated reason. The former leader
  * may then be about to stop. */
-static bool may_leave(const struct leader_history *c, mono_ms now)
+static bool may_old_leader_stop(const struct leader_history *c, mono_ms now)
 {
-    return newest(c)->cause == LEADER_HISTORY_HANDED && !newest(c)->reason &&
+    return newest_change(c)->cause == LEADER_HISTORY_HANDED && !newest_change(c)->reason &&
            now < c->changed_at + LEADER_HISTORY_LEAVE_MS;
 }
 
-raft_id leader_history_subject(const struct leader_history *c, mono_ms now, raft_id leader)
+raft_id leader_history_watched_node(const struct leader_history *c, mono_ms now, raft_id leader)
 {
-    return leader == c->leader && may_leave(c, now) ? newest(c)->previous : c->leader;
+    return leader == c->leader && may_old_leader_stop(c, now) ? newest_change(c)->previous_leader
+                                                              : c->leader;
 }
 
 /* Records a new leader, or that its predecessor has disconnected after the handover. */
 static void record_leader(struct leader_history *c, const struct leader_history_facts *f)
 {
-    if (f->leader != newest(c)->leader || f->term != c->term) {
-        const enum leader_history_cause cause = why_leads(c, f);
+    if (f->leader != newest_change(c)->leader || f->term != c->term) {
+        const enum leader_history_cause cause = new_leader_cause(c, f);
 
-        push(c, (struct leader_history_change){
-                    .at_ms = f->wall_ms,
-                    .gap_ms = c->led_at ? f->now - c->led_at : LEADER_HISTORY_NO_GAP,
-                    .term = f->term,
-                    .leader = f->leader,
-                    .previous = c->leader,
-                    .cause = cause,
-                    .subject = cause == LEADER_HISTORY_HANDED ? f->offer.subject : 0,
-                    .reason =
-                        cause == LEADER_HISTORY_HANDED ? f->offer.reason : HANDOVER_REASON_NONE});
+        append_change(
+            c, (struct leader_history_change){
+                   .at_ms = f->wall_ms,
+                   .leaderless_ms = c->leader_last_seen_at ? f->now - c->leader_last_seen_at
+                                                           : LEADER_HISTORY_NO_GAP,
+                   .term = f->term,
+                   .leader = f->leader,
+                   .previous_leader = c->leader,
+                   .cause = cause,
+                   .application_hash =
+                       cause == LEADER_HISTORY_HANDED ? f->handover_offer.application_hash : 0,
+                   .reason = cause == LEADER_HISTORY_HANDED ? f->handover_offer.reason
+                                                            : HANDOVER_REASON_NONE});
         c->changed_at = f->now;
-    } else if (may_leave(c, f->now) && !f->is_linked) {
+    } else if (may_old_leader_stop(c, f->now) && !f->has_link_to_leader) {
         /* No message announces that a leader stops, so the other members infer it from the lost
          * link. */
         c->ring[ring_index(c, c->count - 1)].cause = LEADER_HISTORY_HANDED_AND_LEFT;
-        c->edits++;
+        c->edit_count++;
     }
-    c->led_at = f->leader == f->self ? f->now : f->heard;
+    c->leader_last_seen_at = f->leader == f->self ? f->now : f->leader_heard_at;
 }
 
 /* ---- The turn ---- */
@@ -326,46 +337,47 @@ static void record_leader(struct leader_history *c, const struct leader_history_
 /* Records what has changed about the leader in this turn. */
 static void record_leadership(struct leader_history *c, const struct leader_history_facts *f)
 {
-    if (newest(c)->leader && f->leader != c->leader) {
-        if (was_offered(c, f) && c->offered != c->term) {
-            c->offered = c->term;
-            c->led_at = f->now; /* it led until its offer, not only until its last heartbeat */
+    if (newest_change(c)->leader && f->leader != c->leader) {
+        if (has_offered_handover(c, f) && c->last_handover_term != c->term) {
+            c->last_handover_term = c->term;
+            c->leader_last_seen_at =
+                f->now; /* it led until its offer, not only until its last heartbeat */
         }
-        record_loss(c, f);
+        record_leader_loss(c, f);
     }
     if (f->leader) {
         record_leader(c, f);
     } else {
-        record_quorum(c, f);
+        record_missing_quorum(c, f);
     }
 }
 
 void leader_history_record(struct leader_history *c, const struct leader_history_facts *f)
 {
-    record_absence(c, f);
+    record_own_start_or_pause(c, f);
     if (f->is_removed) {
-        push_once(c, f, LEADER_HISTORY_REMOVED);
+        append_leaderless_once(c, f, LEADER_HISTORY_REMOVED);
     } else {
         record_leadership(c, f);
     }
-    c->seen_at = f->now;
+    c->last_turn_at = f->now;
 }
 
-uint32_t leader_history_hash(const char *name)
+uint32_t leader_history_name_hash(const char *name)
 {
     return crc32c(0, name, strlen(name));
 }
 
-void leader_history_find_names(struct leader_history *c, const struct application_table *t)
+void leader_history_resolve_names(struct leader_history *c, const struct application_table *t)
 {
     for (uint32_t i = c->count - min_u32(c->count, UNNAMED_MAX); i < c->count; i++) {
         struct leader_history_change *change = &c->ring[ring_index(c, i)];
 
-        for (uint32_t at = 0; change->subject && at < t->count; at++) {
-            if (leader_history_hash(t->columns[at].key.name) == change->subject) {
+        for (uint32_t at = 0; change->application_hash && at < t->columns_count; at++) {
+            if (leader_history_name_hash(t->columns[at].key.name) == change->application_hash) {
                 memcpy(change->application, t->columns[at].key.name, APPLICATION_NAME_SIZE);
-                change->subject = 0;
-                c->edits++;
+                change->application_hash = 0;
+                c->edit_count++;
             }
         }
     }
@@ -410,10 +422,10 @@ void leader_history_encode(const struct leader_history *c, const struct uuid *cl
         const struct leader_history_change *change = leader_history_get(c, i);
 
         buf_put_u64(out, change->at_ms);
-        buf_put_u64(out, change->gap_ms);
+        buf_put_u64(out, change->leaderless_ms);
         buf_put_u64(out, change->term);
         buf_put_u32(out, change->leader);
-        buf_put_u32(out, change->previous);
+        buf_put_u32(out, change->previous_leader);
         buf_put_u8(out, (uint8_t)change->cause);
     }
     buf_put_u32(out, checksum(cluster, out->data + start, out->size - start));
@@ -435,7 +447,8 @@ static void decode_names(struct leader_history *c, struct cursor rest)
         const void *name = cursor_bytes(&rest, size);
         const uint32_t stored = cursor_u32(&rest);
 
-        if (rest.bad || stored != (uint32_t)hash64(FORMAT, summed, sizeof(uint32_t) + 2 + size)) {
+        if (rest.has_overrun ||
+            stored != (uint32_t)hash64(FORMAT, summed, sizeof(uint32_t) + 2 + size)) {
             return;
         }
         memcpy(c->ring[ring_index(c, number)].application, name, size);
@@ -449,7 +462,8 @@ static void decode_reasons(struct leader_history *c, const uint8_t *data, struct
     const uint8_t *reasons = cursor_bytes(&rest, c->count);
     const uint32_t stored = cursor_u32(&rest);
 
-    if (rest.bad || stored != (uint32_t)hash64(FORMAT, data, (size_t)(reasons - data) + c->count)) {
+    if (rest.has_overrun ||
+        stored != (uint32_t)hash64(FORMAT, data, (size_t)(reasons - data) + c->count)) {
         return;
     }
     for (uint32_t i = 0; i < c->count; i++) {
@@ -467,23 +481,23 @@ bool leader_history_decode(struct leader_history *c, const struct uuid *cluster,
     struct cursor changes = cursor_over(cursor_bytes(&all, bytes), bytes);
     uint32_t stored = cursor_u32(&all);
 
-    if (all.bad || stored != checksum(cluster, data, sizeof(uint16_t) + bytes)) {
+    if (all.has_overrun || stored != checksum(cluster, data, sizeof(uint16_t) + bytes)) {
         return false;
     }
     while (changes.left > 0) {
         struct leader_history_change change = {0};
 
         change.at_ms = cursor_u64(&changes);
-        change.gap_ms = cursor_u64(&changes);
+        change.leaderless_ms = cursor_u64(&changes);
         change.term = cursor_u64(&changes);
         change.leader = cursor_u32(&changes);
-        change.previous = cursor_u32(&changes);
+        change.previous_leader = cursor_u32(&changes);
         change.cause = cursor_u8(&changes);
         if (change.cause >= LEADER_HISTORY_CAUSES) { /* written by a later version */
             *c = (struct leader_history){0};
             return false;
         }
-        push(c, change);
+        append_change(c, change);
     }
     decode_reasons(c, data, all);
     return true;

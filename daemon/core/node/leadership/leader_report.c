@@ -17,22 +17,25 @@ enum { REPORT_MAX_AGE_TIMEOUTS = 3 };
 
 void report_init(struct node *n)
 {
-    n->report.round = n->report.start = hash64_mix(n->config.process, 0) >> 8;
+    n->leader_report.last_request_seq = n->leader_report.initial_seq =
+        hash64_mix(n->config.process_nonce, 0) >> 8;
 }
 
 void node_ask_progress(struct node *n, uint64_t token, mono_ms deadline)
 {
-    n->report.waiters = mem_grow(n->report.waiters, n->report.count, &n->report.capacity,
-                                 sizeof *n->report.waiters);
-    n->report.waiters[n->report.count++] =
+    n->leader_report.waiters =
+        mem_grow(n->leader_report.waiters, n->leader_report.waiters_count,
+                 &n->leader_report.waiters_capacity, sizeof *n->leader_report.waiters);
+    n->leader_report.waiters[n->leader_report.waiters_count++] =
         (struct report_waiter){.token = token, .deadline = deadline};
 }
 
-bool report_cancel(struct node *n, uint64_t token)
+bool report_cancel_waiter(struct node *n, uint64_t token)
 {
-    for (uint32_t i = 0; i < n->report.count; i++) {
-        if (n->report.waiters[i].token == token) {
-            n->report.waiters[i] = n->report.waiters[--n->report.count];
+    for (uint32_t i = 0; i < n->leader_report.waiters_count; i++) {
+        if (n->leader_report.waiters[i].token == token) {
+            n->leader_report.waiters[i] =
+                n->leader_report.waiters[--n->leader_report.waiters_count];
             return true;
         }
     }
@@ -41,41 +44,41 @@ bool report_cancel(struct node *n, uint64_t token)
 
 void report_free(struct node *n)
 {
-    mem_free(n->report.waiters);
+    mem_free(n->leader_report.waiters);
 }
 
 /* ---- The leader's side ---- */
 
 /* Appends what the leader knows of one member to its report. */
-static void fill_row(const struct node *n, const struct raft_view *view, raft_id id,
-                     struct peer_progress *out)
+static void add_member_to_report(const struct node *n, const struct raft_view *view, raft_id id,
+                                 struct peer_progress *out)
 {
     uint32_t at = out->members_count;
     struct raft_peer_view peer;
 
     if (id == n->config.raft.id) {
-        out->members[at].match = view->saved;
-        out->members[at].contact_ms = 0;
-    } else if (raft_peer_view(n->raft, id, &peer)) {
+        out->members[at].match = view->durable_index;
+        out->members[at].last_reply_ms_ago = 0;
+    } else if (raft_get_peer_view(n->raft, id, &peer)) {
         out->members[at].match = peer.match;
-        out->members[at].contact_ms =
-            peer.contact ? n->now - mono_earlier(peer.contact, n->now) : UINT64_MAX;
+        out->members[at].last_reply_ms_ago =
+            peer.last_reply_at ? n->now - mono_earlier(peer.last_reply_at, n->now) : UINT64_MAX;
     } else {
         return;
     }
     out->members[at].silent_ms = contact_silent_ms(n, id, n->now);
-    out->members[at].disk = contact_disk(n, id);
+    out->members[at].disk = contact_member_disk_state(n, id);
     out->members[at].ability = raft_ability_to_store(n->raft, id, n->now);
-    out->members[at].links = link_reports_of(n, id);
+    out->members[at].links = link_reports_of_member(n, id);
     out->members[at].host = node_member_host(n, id);
     out->members[at].instance_list = hosts_instance_list(n, id);
-    out->members[at].drops = drops_of(n, id);
+    out->members[at].drops = drops_of_member(n, id);
     out->members[at].id = id;
     out->members_count++;
 }
 
-struct peer_progress *report_on_ask(struct node *n, raft_id from,
-                                    const struct peer_progress_ask *ask)
+struct peer_progress *report_on_request(struct node *n, raft_id from,
+                                        const struct peer_progress_ask *ask)
 {
     const struct raft_membership *m = raft_membership(n->raft);
 
@@ -83,21 +86,21 @@ struct peer_progress *report_on_ask(struct node *n, raft_id from,
         return NULL;
     }
     link_reports_store(n, from, &ask->links);
-    hosts_store(n, from, ask->host, ask->instance_list);
+    hosts_store_report(n, from, ask->host, ask->instance_list);
     findings_merge(n, from, &ask->problems, false);
-    hosts_turn(n);
+    hosts_update_table(n);
     const struct raft_view view = core_view(n);
     if (view.state == RAFT_LEADER) {
-        (void)link_reports_own(n, NULL); /* for the leader's own entry */
+        (void)link_reports_update_own(n, NULL); /* for the leader's own entry */
     }
     struct peer_progress *p = mem_zalloc(sizeof *p);
     p->seq = ask->seq;
     p->term = view.term;
-    p->last = view.last;
-    p->application = node_application_state(n);
+    p->last_index = view.last_index;
+    p->application_state = node_application_state(n);
     p->problems = findings_to_report(n);
     for (uint32_t i = 0; i < m->members_count && view.state == RAFT_LEADER; i++) {
-        fill_row(n, &view, m->members[i].id, p);
+        add_member_to_report(n, &view, m->members[i].id, p);
     }
     *output_send(n, from) = (struct peer_msg){.type = PEER_PROGRESS, .progress = p};
     return p;
@@ -106,7 +109,7 @@ struct peer_progress *report_on_ask(struct node *n, raft_id from,
 /* ---- The follower's side ---- */
 
 /* Answers a client that has waited for a fresh report. */
-static void answer(struct node *n, uint64_t token, int code)
+static void answer_waiter(struct node *n, uint64_t token, int code)
 {
     struct node_answer *a = output_answer(n, token, code);
 
@@ -118,7 +121,7 @@ static void answer(struct node *n, uint64_t token, int code)
 }
 
 /* Returns the current leader, which may be this node, or 0 if none is known. */
-static raft_id leader_now(const struct node *n, const struct raft_view *view)
+static raft_id current_leader(const struct node *n, const struct raft_view *view)
 {
     return view->state == RAFT_LEADER ? n->config.raft.id : self_known_leader(n, n->now);
 }
@@ -128,110 +131,115 @@ void report_on_answer(struct node *n, raft_id from, const struct peer_progress *
     uint32_t kept = 0;
     const struct raft_view view = core_view(n);
 
-    if (p->seq <= n->report.start || p->seq > n->report.round) {
+    if (p->seq <= n->leader_report.initial_seq || p->seq > n->leader_report.last_request_seq) {
         return; /* the answer is for an earlier process */
     }
     /* A leader's report may arrive after its handover to this node. The start times in it are still
      * valid. */
-    if (p->term == n->offer.term && p->term + 1 == view.term) {
-        start_times_merge(&n->findings.start_times, p->problems.start_times, n->now, true);
+    if (p->term == n->last_handover.term && p->term + 1 == view.term) {
+        start_times_merge(&n->findings.problem_start_times, p->problems.start_times, n->now, true);
     }
-    if (view.state == RAFT_LEADER || from != leader_now(n, &view)) {
+    if (view.state == RAFT_LEADER || from != current_leader(n, &view)) {
         return; /* from an earlier leader */
     }
     bool leads = p->term == view.term && p->members_count > 0;
-    n->report.received_from = leads ? from : 0;
+    n->leader_report.received_from = leads ? from : 0;
     if (leads) {
-        n->report.received = *p;
-        n->report.received.problems = (struct peer_problems){0}; /* the message owns them */
-        n->report.received_at = n->now;
+        n->leader_report.received = *p;
+        n->leader_report.received.problems = (struct peer_problems){0}; /* the message owns them */
+        n->leader_report.received_at = n->now;
         findings_merge(n, from, &p->problems, true);
         for (uint32_t i = 0; i < p->members_count; i++) {
-            n->report.received.members[i].instance_list = NULL; /* the message owns it */
+            n->leader_report.received.members[i].instance_list = NULL; /* the message owns it */
             contact_record_report(n, p, i);
             drops_store(n, p->members[i].id, &p->members[i].drops);
             if (p->members[i].id != n->config.raft.id) {
                 link_reports_store(n, p->members[i].id, &p->members[i].links);
-                hosts_store(n, p->members[i].id, p->members[i].host, p->members[i].instance_list);
+                hosts_store_report(n, p->members[i].id, p->members[i].host,
+                                   p->members[i].instance_list);
             }
         }
     }
-    for (uint32_t i = 0; i < n->report.count; i++) {
-        const struct report_waiter *s = &n->report.waiters[i];
-        bool answered = s->round && s->round <= p->seq && s->asked == from;
+    for (uint32_t i = 0; i < n->leader_report.waiters_count; i++) {
+        const struct report_waiter *s = &n->leader_report.waiters[i];
+        bool answered =
+            s->first_request_seq && s->first_request_seq <= p->seq && s->asked_leader == from;
         if (answered) {
-            answer(n, s->token, leads ? 0 : -RD_ENO_LEADER);
+            answer_waiter(n, s->token, leads ? 0 : -RD_ENO_LEADER);
         } else {
-            n->report.waiters[kept++] = *s;
+            n->leader_report.waiters[kept++] = *s;
         }
     }
-    n->report.count = kept;
+    n->leader_report.waiters_count = kept;
 }
 
 /* Answers all clients that wait for a report, with the same code. */
-static void answer_all(struct node *n, int code)
+static void answer_all_waiters(struct node *n, int code)
 {
-    for (uint32_t i = 0; i < n->report.count; i++) {
-        answer(n, n->report.waiters[i].token, code);
+    for (uint32_t i = 0; i < n->leader_report.waiters_count; i++) {
+        answer_waiter(n, n->leader_report.waiters[i].token, code);
     }
-    n->report.count = 0;
+    n->leader_report.waiters_count = 0;
 }
 
 /* Fails the clients whose deadlines have passed, and drops the report, which is then outdated. */
-static void expire(struct node *n)
+static void fail_overdue_waiters(struct node *n)
 {
     uint32_t kept = 0;
 
-    for (uint32_t i = 0; i < n->report.count; i++) {
-        if (n->now >= n->report.waiters[i].deadline) {
-            answer(n, n->report.waiters[i].token, -RD_ETIMEOUT);
-            n->report.received_from = 0;
+    for (uint32_t i = 0; i < n->leader_report.waiters_count; i++) {
+        if (n->now >= n->leader_report.waiters[i].deadline) {
+            answer_waiter(n, n->leader_report.waiters[i].token, -RD_ETIMEOUT);
+            n->leader_report.received_from = 0;
         } else {
-            n->report.waiters[kept++] = n->report.waiters[i];
+            n->leader_report.waiters[kept++] = n->leader_report.waiters[i];
         }
     }
-    n->report.count = kept;
+    n->leader_report.waiters_count = kept;
 }
 
 /* Returns true if this follower should ask for the leader's report although no client is
  * waiting. */
 static bool refresh_is_due(const struct node *n, raft_id leader, raft_term term)
 {
-    return n->report.refreshed_by != leader || n->report.refreshed_term != term ||
-           n->report.refreshed_membership != raft_membership(n->raft)->index ||
-           n->now >= n->report.refresh_at;
+    return n->leader_report.last_asked_leader != leader ||
+           n->leader_report.last_asked_term != term ||
+           n->leader_report.last_asked_membership != raft_membership(n->raft)->index ||
+           n->now >= n->leader_report.refresh_at;
 }
 
 /* Asks the leader for its report if that is due, and sends this member's own state with the
  * request. One request serves all waiting clients. */
-static void ask(struct node *n, raft_id leader, raft_term term)
+static void request_report_if_due(struct node *n, raft_id leader, raft_term term)
 {
     bool wanted = refresh_is_due(n, leader, term);
 
-    n->report.round += wanted;
-    for (uint32_t i = 0; i < n->report.count; i++) {
-        struct report_waiter *s = &n->report.waiters[i];
-        if (s->asked == leader && n->now < s->retry_at) {
+    n->leader_report.last_request_seq += wanted;
+    for (uint32_t i = 0; i < n->leader_report.waiters_count; i++) {
+        struct report_waiter *s = &n->leader_report.waiters[i];
+        if (s->asked_leader == leader && n->now < s->retry_at) {
             continue;
         }
         if (!wanted) {
             wanted = true;
-            n->report.round++;
+            n->leader_report.last_request_seq++;
         }
-        s->round = s->asked == leader ? s->round : n->report.round;
-        s->asked = leader;
+        s->first_request_seq =
+            s->asked_leader == leader ? s->first_request_seq : n->leader_report.last_request_seq;
+        s->asked_leader = leader;
         s->retry_at = n->now + n->config.raft.heartbeat_ms;
     }
     if (wanted) {
-        n->report.refreshed_by = leader;
-        n->report.refreshed_term = term;
-        n->report.refreshed_membership = raft_membership(n->raft)->index;
-        n->report.refresh_at = n->now + min_u32(n->config.raft.election_timeout_ms,
-                                                services_refresh_ms(&n->findings.services));
+        n->leader_report.last_asked_leader = leader;
+        n->leader_report.last_asked_term = term;
+        n->leader_report.last_asked_membership = raft_membership(n->raft)->index;
+        n->leader_report.refresh_at = n->now + min_u32(n->config.raft.election_timeout_ms,
+                                                       services_refresh_ms(&n->findings.services));
         *output_send(n, leader) = (struct peer_msg){
             .type = PEER_PROGRESS_ASK,
-            .progress_ask = {n->report.round, link_reports_own(n, report_from_leader(n, n->now)),
-                             applications_of_host(n), applications_instance_list(n),
+            .progress_ask = {n->leader_report.last_request_seq,
+                             link_reports_update_own(n, report_from_leader(n, n->now)),
+                             applications_host_report(n), applications_instance_list(n),
                              findings_to_report(n)}};
     }
 }
@@ -240,37 +248,37 @@ void report_turn(struct node *n)
 {
     const struct raft_view view = core_view(n);
 
-    if (applications_take_changes(n)) {
+    if (applications_poll_changed(n)) {
         report_refresh_now(n);
     }
-    if (findings_take_news(n)) {
+    if (findings_take_changed_flag(n)) {
         report_refresh_now(n);
     }
-    raft_id leader = leader_now(n, &view);
+    raft_id leader = current_leader(n, &view);
     if (leader == 0 || leader == n->config.raft.id) {
-        answer_all(n, leader ? 0 : -RD_ENO_LEADER);
+        answer_all_waiters(n, leader ? 0 : -RD_ENO_LEADER);
         return;
     }
-    expire(n);
-    const struct node_peer *peer = known_find(n, leader);
-    if (peer && peer->up) {
-        ask(n, leader, view.term);
+    fail_overdue_waiters(n);
+    const struct node_peer *peer = known_find_peer(n, leader);
+    if (peer && peer->is_link_up) {
+        request_report_if_due(n, leader, view.term);
     }
 }
 
 void report_refresh_now(struct node *n)
 {
-    n->report.refresh_at = n->now;
+    n->leader_report.refresh_at = n->now;
 }
 
 void report_on_link_lost(struct node *n, raft_id peer)
 {
-    if (n->report.refreshed_by == peer) {
-        n->report.refresh_at = n->now;
+    if (n->leader_report.last_asked_leader == peer) {
+        n->leader_report.refresh_at = n->now;
     }
-    for (uint32_t i = 0; i < n->report.count; i++) {
-        if (n->report.waiters[i].asked == peer) {
-            n->report.waiters[i].retry_at = n->now;
+    for (uint32_t i = 0; i < n->leader_report.waiters_count; i++) {
+        if (n->leader_report.waiters[i].asked_leader == peer) {
+            n->leader_report.waiters[i].retry_at = n->now;
         }
     }
 }
@@ -281,9 +289,9 @@ static mono_ms refresh_deadline(const struct node *n)
 {
     const struct raft_view view = core_view(n);
 
-    raft_id leader = leader_now(n, &view);
-    const struct node_peer *peer = leader == n->config.raft.id ? NULL : known_find(n, leader);
-    return peer && peer->up ? n->report.refresh_at : UINT64_MAX;
+    raft_id leader = current_leader(n, &view);
+    const struct node_peer *peer = leader == n->config.raft.id ? NULL : known_find_peer(n, leader);
+    return peer && peer->is_link_up ? n->leader_report.refresh_at : UINT64_MAX;
 }
 
 mono_ms report_deadline(const struct node *n)
@@ -291,11 +299,11 @@ mono_ms report_deadline(const struct node *n)
     const struct node_peer *peer = NULL;
     mono_ms deadline = refresh_deadline(n);
 
-    for (uint32_t i = 0; i < n->report.count; i++) {
-        const struct report_waiter *s = &n->report.waiters[i];
+    for (uint32_t i = 0; i < n->leader_report.waiters_count; i++) {
+        const struct report_waiter *s = &n->leader_report.waiters[i];
         deadline = mono_earlier(s->deadline, deadline);
-        peer = s->asked ? known_find(n, s->asked) : NULL;
-        if (peer && peer->up && s->retry_at < deadline) {
+        peer = s->asked_leader ? known_find_peer(n, s->asked_leader) : NULL;
+        if (peer && peer->is_link_up && s->retry_at < deadline) {
             deadline = s->retry_at;
         }
     }
@@ -309,10 +317,10 @@ const struct peer_progress *report_from_leader(const struct node *n, mono_ms now
     mono_ms age_max = REPORT_MAX_AGE_TIMEOUTS * (mono_ms)n->config.raft.election_timeout_ms;
     const struct raft_view view = core_view(n);
 
-    bool good = n->report.received_from && n->report.received.term == view.term &&
-                now < n->report.received_at + age_max && view.state != RAFT_LEADER &&
-                n->report.received_from == self_known_leader(n, now);
-    return good ? &n->report.received : NULL;
+    bool good = n->leader_report.received_from && n->leader_report.received.term == view.term &&
+                now < n->leader_report.received_at + age_max && view.state != RAFT_LEADER &&
+                n->leader_report.received_from == self_known_leader(n, now);
+    return good ? &n->leader_report.received : NULL;
 }
 
 /* Gets a member's replication progress as the leader knows it. Returns false if there is no recent
@@ -323,18 +331,19 @@ bool node_member_progress(const struct node *n, raft_id id, struct raft_peer_vie
 
     if (view.state == RAFT_LEADER) {
         if (id == n->config.raft.id) {
-            *out = (struct raft_peer_view){.match = view.saved, .contact = n->now};
+            *out = (struct raft_peer_view){.match = view.durable_index, .last_reply_at = n->now};
             return true;
         }
-        return raft_peer_view(n->raft, id, out);
+        return raft_get_peer_view(n->raft, id, out);
     }
     const struct peer_progress *report = report_from_leader(n, n->now);
     for (uint32_t i = 0; report && i < report->members_count; i++) {
         if (report->members[i].id == id) {
-            uint64_t ago = report->members[i].contact_ms;
+            uint64_t ago = report->members[i].last_reply_ms_ago;
             *out = (struct raft_peer_view){.match = report->members[i].match};
             if (ago != UINT64_MAX) { /* 0 would mean never */
-                out->contact = ago < n->report.received_at ? n->report.received_at - ago : 1;
+                out->last_reply_at =
+                    ago < n->leader_report.received_at ? n->leader_report.received_at - ago : 1;
             }
             return true;
         }
@@ -347,18 +356,18 @@ enum application_state node_application_state(const struct node *n)
     const struct peer_progress *report = report_from_leader(n, n->now);
 
     if (self_known_leader(n, n->now) == n->config.raft.id) {
-        return n->hosts.table.state;
+        return n->hosts.application_table.overall_state;
     }
-    return report ? report->application : APPLICATION_UNKNOWN;
+    return report ? report->application_state : APPLICATION_UNKNOWN;
 }
 
-raft_index node_progress_last(const struct node *n)
+raft_index node_leader_last_index(const struct node *n)
 {
     const struct raft_view view = core_view(n);
 
     if (view.state == RAFT_LEADER) {
-        return view.last;
+        return view.last_index;
     }
     const struct peer_progress *report = report_from_leader(n, n->now);
-    return report ? report->last : 0;
+    return report ? report->last_index : 0;
 }

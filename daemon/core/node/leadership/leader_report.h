@@ -10,25 +10,25 @@ struct node;
 struct report_waiter { /* a client that waits for a fresh report */
     uint64_t token;
     mono_ms deadline;
-    raft_id asked; /* the leader that was asked; 0 if none yet */
+    raft_id asked_leader; /* the leader that was asked; 0 if none yet */
     /* seq of the first request to that leader. The answer to it, or to a later request, is
      * fresh. */
-    uint64_t round;
+    uint64_t first_request_seq;
     mono_ms retry_at; /* when to ask again */
 };
 
 struct leader_report {
     struct report_waiter *waiters;
-    uint32_t count, capacity;
-    uint64_t start;                /* random; the requests of this process have a higher seq */
-    uint64_t round;                /* seq of the last request */
+    uint32_t waiters_count, waiters_capacity;
+    uint64_t initial_seq;          /* random; the requests of this process have a higher seq */
+    uint64_t last_request_seq;     /* seq of the last request */
     struct peer_progress received; /* the last report */
     raft_id received_from;         /* its sender; 0 if there is no report, or it is outdated */
     mono_ms received_at;
     /* The leader, term and membership at the time of the last request for a report. */
-    raft_id refreshed_by;
-    raft_term refreshed_term;
-    raft_index refreshed_membership;
+    raft_id last_asked_leader;
+    raft_term last_asked_term;
+    raft_index last_asked_membership;
     mono_ms refresh_at; /* when to ask the leader again */
 };
 
@@ -38,8 +38,8 @@ void report_init(struct node *n);
 /* Handles a follower's request for the leader's report: stores what the follower sent, and queues
  * the report for it. Returns the queued report, which the caller may complete, or NULL if the
  * sender is not a member. */
-struct peer_progress *report_on_ask(struct node *n, raft_id from,
-                                    const struct peer_progress_ask *ask);
+struct peer_progress *report_on_request(struct node *n, raft_id from,
+                                        const struct peer_progress_ask *ask);
 /* Stores a report from the leader, and answers the waiting clients for which it is fresh enough. */
 void report_on_answer(struct node *n, raft_id from, const struct peer_progress *p);
 /* Asks the leader for its report if that is due, and fails client requests that are overdue. */
@@ -54,7 +54,7 @@ void report_on_link_lost(
     raft_id peer);
 /* Cancels a client's wait for a fresh report. Returns false if no client with this token is
  * waiting. */
-bool report_cancel(struct node *n, uint64_t token);
+bool report_cancel_waiter(struct node *n, uint64_t token);
 void report_free(struct node *n); /* Frees the list of clients that wait for a report. */
 /* Returns when the next request for a report is due, or a waiting client times out. */
 mono_ms report_deadline(const struct node *n);

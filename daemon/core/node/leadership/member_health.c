@@ -11,9 +11,9 @@ static uint64_t reported_silent_ms(const struct node *n, uint64_t silent_ms, raf
                                    mono_ms now)
 {
     if (silent_ms || id == n->config.raft.id) { /* a node has no record of its own answers */
-        return max_u64(1, silent_ms + (now - n->report.received_at));
+        return max_u64(1, silent_ms + (now - n->leader_report.received_at));
     }
-    return contact_since_answer(n, id, now);
+    return contact_ms_since_answer(n, id, now);
 }
 
 /* Fills in the health of one member from the leader's report. */
@@ -25,8 +25,10 @@ static void fill_from_report(const struct node *n, const struct peer_progress *r
             continue;
         }
         bool answers = report->members[i].silent_ms == 0;
-        if (out->id == n->report.received_from) { /* the leader may have stopped since its report */
-            answers = answers && known_find(n, out->id) && known_find(n, out->id)->up;
+        if (out->id ==
+            n->leader_report.received_from) { /* the leader may have stopped since its report */
+            answers =
+                answers && known_find_peer(n, out->id) && known_find_peer(n, out->id)->is_link_up;
         }
         out->silent_ms =
             answers ? 0 : reported_silent_ms(n, report->members[i].silent_ms, out->id, now);
@@ -41,7 +43,8 @@ static void fill_from_report(const struct node *n, const struct peer_progress *r
 
 /* Returns true if this node may treat a silent member as down. That requires having lacked a leader
  * for so long that this node has asked for votes. A learner never asks. */
-static bool silence_counts(const struct node *n, const struct raft_view *view, mono_ms now)
+static bool may_treat_silence_as_down(const struct node *n, const struct raft_view *view,
+                                      mono_ms now)
 {
     mono_ms timeout = 3 * (mono_ms)n->config.raft.election_timeout_ms;
 
@@ -51,25 +54,25 @@ static bool silence_counts(const struct node *n, const struct raft_view *view, m
 
 /* Returns how long a member has not answered this node, or 0 if it answers. Used while there is no
  * leader. */
-static uint64_t own_silent_ms(const struct node *n, const struct raft_view *view, raft_id id,
-                              mono_ms now)
+static uint64_t locally_seen_silence_ms(const struct node *n, const struct raft_view *view,
+                                        raft_id id, mono_ms now)
 {
-    const struct node_peer *peer = known_find(n, id);
+    const struct node_peer *peer = known_find_peer(n, id);
     mono_ms silence_max = 2 * (mono_ms)n->config.raft.election_timeout_ms;
 
     if (id == n->config.raft.id) {
         return 0;
     }
-    bool answers =
-        peer && peer->up &&
-        (!silence_counts(n, view, now) || (peer->heard && now < peer->heard + silence_max));
-    return answers ? 0 : contact_since_answer(n, id, now);
+    bool answers = peer && peer->is_link_up &&
+                   (!may_treat_silence_as_down(n, view, now) ||
+                    (peer->last_heard_at && now < peer->last_heard_at + silence_max));
+    return answers ? 0 : contact_ms_since_answer(n, id, now);
 }
 
 /* ---- The combined view ---- */
 
 /* Returns the lower of two abilities to write. */
-static enum raft_ability worse_ability(enum raft_ability a, enum raft_ability b)
+static enum raft_write_ability worse_ability(enum raft_write_ability a, enum raft_write_ability b)
 {
     return a > b ? a : b;
 }
@@ -82,32 +85,33 @@ void node_health_get(const struct node *n, mono_ms now, struct node_health *out)
     const struct raft_view view = core_view(n);
 
     bool leads = view.state == RAFT_LEADER;
-    *out = (struct node_health){.by = leads    ? n->config.raft.id
-                                      : report ? n->report.received_from
-                                               : 0,
-                                .age_ms = report ? now - n->report.received_at : 0,
-                                .voters = membership_voters(m),
-                                .need = membership_quorum(m)};
+    *out = (struct node_health){.reported_by = leads    ? n->config.raft.id
+                                               : report ? n->leader_report.received_from
+                                                        : 0,
+                                .age_ms = report ? now - n->leader_report.received_at : 0,
+                                .voters = membership_voter_count(m),
+                                .quorum_size = membership_quorum(m)};
     for (uint32_t i = 0; i < m->members_count; i++) {
-        if (membership_is_invitation(&m->members[i].store)) {
+        if (membership_is_invitation(&m->members[i].store_id)) {
             continue; /* it is no fault that it does not answer */
         }
         struct node_member_health *row = &out->members[out->count++];
         row->id = m->members[i].id;
         row->role = m->members[i].role;
-        row->disk = contact_disk(n, row->id);
+        row->disk = contact_member_disk_state(n, row->id);
         if (report) {
             fill_from_report(n, report, now, row);
         } else {
-            row->silent_ms =
-                leads ? contact_silent_ms(n, row->id, now) : own_silent_ms(n, &view, row->id, now);
+            row->silent_ms = leads ? contact_silent_ms(n, row->id, now)
+                                   : locally_seen_silence_ms(n, &view, row->id, now);
             row->ability = leads ? raft_ability_to_store(n->raft, row->id, now) : RAFT_HEALTHY;
         }
-        row->answers = row->silent_ms == 0;
-        row->ability = row->answers ? worse_ability(row->ability, contact_disk_ability(row->disk))
-                                    : RAFT_SILENT;
+        row->is_reachable = row->silent_ms == 0;
+        row->ability = row->is_reachable
+                           ? worse_ability(row->ability, contact_disk_ability(row->disk))
+                           : RAFT_SILENT;
         if (row->role == RAFT_VOTER) {
-            raft_tally_add(&out->tally, row->ability);
+            raft_count_voter(&out->voter_counts, row->ability);
         }
     }
 }
@@ -115,11 +119,11 @@ void node_health_get(const struct node *n, mono_ms now, struct node_health *out)
 /* ---- Missing links ---- */
 
 /* Returns true if the leader reports that member `id` answers. */
-static bool answers_leader(const struct node_health *health, raft_id id)
+static bool member_answers_leader(const struct node_health *health, raft_id id)
 {
     for (uint32_t i = 0; i < health->count; i++) {
         if (health->members[i].id == id) {
-            return health->by && health->members[i].answers;
+            return health->reported_by && health->members[i].is_reachable;
         }
     }
     return false;
@@ -128,24 +132,25 @@ static bool answers_leader(const struct node_health *health, raft_id id)
 /* Returns true if a silent member is running and only the leader cannot reach it. In contrast, a
  * member that is down has no link from any member, and a member that hangs keeps its link from the
  * leader. */
-static bool is_hidden_from_leader(const struct node *n, const struct node_health *health,
-                                  const struct node_member_health *row)
+static bool is_unreachable_by_leader(const struct node *n, const struct node_health *health,
+                                     const struct node_member_health *row)
 {
     bool is_reached = false;
 
     if (row->silent_ms < raft_lag_limit(n->config.raft.election_timeout_ms) ||
-        !link_reports_confirm(n, health->by, row->id, false)) {
+        !link_reports_confirm_state(n, health->reported_by, row->id, false)) {
         return false;
     }
     for (uint32_t i = 0; i < health->count; i++) {
-        is_reached = is_reached || (health->members[i].answers &&
-                                    link_reports_confirm(n, health->members[i].id, row->id, true));
+        is_reached =
+            is_reached || (health->members[i].is_reachable &&
+                           link_reports_confirm_state(n, health->members[i].id, row->id, true));
     }
     return is_reached;
 }
 
 /* Marks the link from one member to another as missing, both now and persistently. */
-static void add_missing(struct mesh *mesh, raft_id from, raft_id to)
+static void mark_link_missing(struct mesh *mesh, raft_id from, raft_id to)
 {
     for (uint32_t i = 0; i < mesh->count * mesh->count; i++) {
         const uint32_t row = i / mesh->count, bit = i % mesh->count;
@@ -159,15 +164,15 @@ static void add_missing(struct mesh *mesh, raft_id from, raft_id to)
 
 /* Adds the missing links to and from the leader to `mesh`. No report can carry them, because
  * reports travel over those links. */
-static void add_links_of_leader(const struct node *n, const struct node_health *health,
-                                struct mesh *mesh)
+static void add_missing_leader_links(const struct node *n, const struct node_health *health,
+                                     struct mesh *mesh)
 {
     if (node_is_cut_off(n, n->now)) {
-        add_missing(mesh, n->config.raft.id, core_view(n).leader);
+        mark_link_missing(mesh, n->config.raft.id, core_view(n).leader);
     }
-    for (uint32_t i = 0; health->by && i < health->count; i++) {
-        if (is_hidden_from_leader(n, health, &health->members[i])) {
-            add_missing(mesh, health->by, health->members[i].id);
+    for (uint32_t i = 0; health->reported_by && i < health->count; i++) {
+        if (is_unreachable_by_leader(n, health, &health->members[i])) {
+            mark_link_missing(mesh, health->reported_by, health->members[i].id);
         }
     }
 }
@@ -176,27 +181,29 @@ static void add_links_of_leader(const struct node *n, const struct node_health *
  * still tolerate without those links. */
 void node_links_get(const struct node *n, const struct node_health *health, struct node_links *out)
 {
-    struct mesh_voters healthy = {.need = health->need};
+    struct mesh_voters healthy = {.quorum_size = health->quorum_size};
     struct mesh *mesh = &out->mesh;
     uint32_t answering = 0;
 
-    link_reports_mesh(n, mesh);
+    link_reports_build_mesh(n, mesh);
     for (uint32_t i = 0; i < mesh->count; i++) {
-        answering |= (uint32_t)answers_leader(health, mesh->ids[i]) << i;
+        answering |= (uint32_t)member_answers_leader(health, mesh->ids[i]) << i;
     }
     for (uint32_t i = 0; i < mesh->count; i++) {
         mesh->missing_links[MESH_NOW][i] &= answering >> i & 1 ? answering : 0;
         mesh->missing_links[MESH_LASTING][i] &= mesh->missing_links[MESH_NOW][i];
     }
-    add_links_of_leader(n, health, mesh);
+    add_missing_leader_links(n, health, mesh);
     for (uint32_t i = 0; i < health->count; i++) {
         if (health->members[i].role == RAFT_VOTER && health->members[i].ability == RAFT_HEALTHY) {
             healthy.ids[healthy.count++] = health->members[i].id;
         }
     }
-    out->tolerates = mesh_failures_tolerated(mesh, MESH_LASTING, &healthy, health->by);
-    out->is_unsettled =
-        mesh_failures_tolerated(mesh, MESH_NOW, &healthy, health->by) < out->tolerates;
+    out->failures_tolerated =
+        mesh_failures_tolerated(mesh, MESH_LASTING, &healthy, health->reported_by);
+    out->may_tolerate_fewer =
+        mesh_failures_tolerated(mesh, MESH_NOW, &healthy, health->reported_by) <
+        out->failures_tolerated;
 }
 
 /* ---- Other queries ---- */
@@ -204,24 +211,24 @@ void node_links_get(const struct node *n, const struct node_health *health, stru
 enum voter_verdict node_takeover_obstacle(const struct node *n, const struct node_health *health,
                                           const struct table_column *a, raft_id id)
 {
-    const struct application_table *t = &n->hosts.table;
+    const struct application_table *t = &n->hosts.application_table;
     const struct node_member_health *m = health->members;
 
     while (m < health->members + health->count && m->id != id) {
         m++;
     }
-    const enum raft_ability ability =
+    const enum raft_write_ability ability =
         m < health->members + health->count ? m->ability : RAFT_SILENT;
-    return table_obstacle(t, a, table_index_of(t, id), ability);
+    return table_takeover_obstacle(t, a, table_member_index(t, id), ability);
 }
 
 /* Returns true if this node lost its link to member `id` so recently that the leader's report may
  * not show the loss yet. */
 bool node_link_just_dropped(const struct node *n, raft_id id, mono_ms now)
 {
-    const struct node_peer *peer = known_find(n, id);
+    const struct node_peer *peer = known_find_peer(n, id);
 
-    return peer && !peer->up && peer->link_lost_at &&
+    return peer && !peer->is_link_up && peer->link_lost_at &&
            now < peer->link_lost_at + 2 * (mono_ms)n->config.raft.election_timeout_ms;
 }
 
@@ -230,7 +237,7 @@ uint32_t node_voters_reachable(const struct node *n, mono_ms now)
     struct node_health health;
 
     node_health_get(n, now, &health);
-    return health.tally.reachable;
+    return health.voter_counts.reachable;
 }
 
 const char node_unwritable_text[] =
@@ -241,19 +248,21 @@ bool node_is_unwritable(const struct node *n, mono_ms now)
     struct node_health health;
 
     node_health_get(n, now, &health);
-    return health.tally.reachable >= health.need && health.tally.writable < health.need;
+    return health.voter_counts.reachable >= health.quorum_size &&
+           health.voter_counts.writable < health.quorum_size;
 }
 
-raft_id node_in_maintenance(const struct node *n, struct permit *out)
+raft_id node_maintenance_member(const struct node *n, struct permit *out)
 {
     const struct raft_membership *members = raft_membership(n->raft);
     const struct raft_member *m =
         permit_find(n->state, out) ? membership_find(members, out->member) : NULL;
 
-    if (!m || membership_is_invitation(&m->store)) {
+    if (!m || membership_is_invitation(&m->store_id)) {
         return 0;
     }
-    return permit_is_for_member(out, m->id, uuid_is_set(&m->store) ? UUID_TEXT(&m->store) : NULL)
+    return permit_is_for_member(out, m->id,
+                                uuid_is_set(&m->store_id) ? UUID_TEXT(&m->store_id) : NULL)
                ? m->id
                : 0;
 }

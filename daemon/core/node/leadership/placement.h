@@ -17,18 +17,19 @@ enum { PLACEMENT_STAY_MS_MAX = 60000 }; /* longest pause between two tries */
 struct placement_facts {
     /* About the leader: */
     mono_ms led_ms;
-    uint32_t moves;        /* consecutive moves without a loss on the leader, for the back-off */
-    bool was_placed;       /* the placement rules gave it the leadership */
-    bool withholds_claims; /* it has priority 0, and has given out no claim yet */
-    mono_ms retry_ms;      /* time until it may retry after a failed handover */
-    mono_ms pace_ms;       /* time until it may move for an unprivileged application */
+    uint32_t
+        consecutive_moves;   /* consecutive moves without a loss on the leader, for the back-off */
+    bool leads_by_placement; /* the placement rules gave it the leadership */
+    bool withholds_claims;   /* it has priority 0, and has given out no claim yet */
+    mono_ms retry_wait_ms;   /* time until it may retry after a failed handover */
+    mono_ms rate_limit_wait_ms; /* time until it may move for an unprivileged application */
     /* About the voter: */
-    enum voter_verdict obstacle; /* takeover_obstacle() of the member itself */
-    uint32_t vetoes;             /* one bit for each vetoing `enum voter_verdict` that applies */
-    mono_ms steady_ms;           /* how long the voter has answered and been able to write */
+    enum voter_verdict takeover_obstacle; /* takeover_obstacle() of the member itself */
+    uint32_t vetoes;         /* one bit for each vetoing `enum voter_verdict` that applies */
+    mono_ms voter_stable_ms; /* how long the voter has answered and been able to write */
 };
 
-struct placement {
+struct placement_decision {
     enum voter_verdict verdict;
     const struct table_column *application; /* the subject of the verdict; may be NULL */
     mono_ms wait_ms;                        /* time until the verdict expires; 0 if unknown */
@@ -38,15 +39,15 @@ struct placement {
 
 /* Decides whether the leadership should move to the member at this index of the table, and returns
  * the verdict with its reason. */
-struct placement placement_evaluate(const struct application_table *t, uint32_t member,
-                                    const struct placement_facts *f);
+struct placement_decision placement_evaluate(const struct application_table *t, uint32_t member,
+                                             const struct placement_facts *f);
 /* Returns an application of the leader that an optional move to `member` would stop, or NULL if
  * there is none. */
-const struct table_column *placement_lacking(const struct application_table *t, uint32_t member,
-                                             bool with_strays);
+const struct table_column *placement_find_stopped_app(const struct application_table *t,
+                                                      uint32_t member, bool with_strays);
 /* Returns true if the leader has recently had an application. Its successor then needs one, too. */
 bool placement_leader_had_application(const struct application_table *t);
 /* Returns the facts by which a member is ranked as the successor in any handover. */
-struct successor_host placement_offer(const struct application_table *t, uint32_t member);
+struct successor_host placement_successor_facts(const struct application_table *t, uint32_t member);
 
 #endif

@@ -14,7 +14,7 @@ struct takeover_facts {
     bool is_learner, is_silent, cannot_write, is_drained;
     /* Its disk is full and the leader's is not, so it would hand over again at once. A disk that is
      * only low, and can still refill raftd's reserve, is no obstacle. */
-    bool is_full;
+    bool is_disk_full;
     /* About its instance of the application: */
     bool lacks_instance;
     bool lacks_privileges; /* the leader's instance is privileged, and this one is not */
@@ -29,7 +29,7 @@ static inline enum voter_verdict takeover_obstacle(struct takeover_facts f)
            : f.is_learner       ? VOTER_LEARNER
            : f.cannot_write     ? VOTER_UNABLE
            : f.is_drained       ? VOTER_DRAINED
-           : f.is_full          ? VOTER_LOW_SPACE
+           : f.is_disk_full     ? VOTER_LOW_SPACE
            : f.lacks_instance   ? VOTER_LACKS
            : f.lacks_privileges ? VOTER_UNPRIVILEGED
            : f.has_failed       ? VOTER_SUSPECT

@@ -11,30 +11,30 @@
 
 struct node;
 
-struct keepalive {
+struct lease_request {
     uint64_t token, seq;
     mono_ms deadline;
-    mono_ms ask_at;
+    mono_ms next_send_at;
     struct peer_leases *items; /* NULL: the request has ended */
 };
 
 struct keepalives {
-    struct keepalive *open; /* by ascending seq */
+    struct lease_request *open_requests; /* by ascending seq */
     uint32_t count, capacity;
     uint64_t seq;
-    mono_ms alarm;  /* no request needs a turn before this time */
-    raft_id leader; /* the reachable leader as of the last turn, and its term */
+    mono_ms next_wakeup_at; /* no request needs a turn before this time */
+    raft_id leader;         /* the reachable leader as of the last turn, and its term */
     raft_term term;
     /* when each lease expires after its last known renewal, for node_lease_lasts_until() */
-    struct timers renewed;
-    struct timers foreign; /* the same, only for renewals through other members */
+    struct timers known_expiries;
+    struct timers renewed_elsewhere; /* the same, only for renewals through other members */
 };
 
 void keepalives_turn(struct node *n);
 void keepalives_on_reply(struct node *n, const struct peer_leases *reply);
 /* Forgets the renewal times of the leases that the last applied command has changed. */
-void keepalives_applied(struct node *n);
-void keepalives_lost(struct node *n, raft_id peer);
+void keepalives_on_entry_applied(struct node *n);
+void keepalives_on_link_lost(struct node *n, raft_id peer);
 bool keepalives_cancel(struct node *n, uint64_t token);
 mono_ms keepalives_deadline(const struct node *n);
 void keepalives_free(struct node *n);

@@ -18,6 +18,6 @@ struct blob *eviction_txn(const struct state_kv *holder);
  * revision to `revision`. All lock candidates are evicted, because any of them may have released or
  * won its lock in the lost entries. Their keys stay, and block the lock until each has stopped. No
  * watch may be open. `rows` may be NULL. */
-void eviction_after_loss(struct state *s, uint64_t revision, struct state_rows *rows);
+void eviction_after_data_loss(struct state *s, uint64_t revision, struct state_rows *rows);
 
 #endif

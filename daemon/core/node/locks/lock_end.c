@@ -31,21 +31,21 @@ struct blob *lock_end_txn_with_facts(const struct state_op *revoke, enum lock_en
                                        .key = key.data,
                                        .key_size = (uint16_t)key.size,
                                        .relation = STATE_NOT_EQUAL,
-                                       .number = reason};
-    struct blob *txn = state_txn_of(reason == LOCK_END_RELEASED ? NULL : &says, revoke);
+                                       .operand = reason};
+    struct blob *txn = state_txn_encode_single(reason == LOCK_END_RELEASED ? NULL : &says, revoke);
 
     buf_done(&key);
     return txn;
 }
 
-struct blob *lock_end_txn(const struct state_op *revoke, enum lock_end reason)
+struct blob *lock_end_revoke_txn(const struct state_op *revoke, enum lock_end reason)
 {
     return lock_end_txn_with_facts(revoke, reason, &(struct instance_facts){0});
 }
 
 /* Finds the compare that carries the reason for a holder's end. `out` borrows from the command.
  * Returns false if there is none. */
-static bool find_compare(const struct state_command *command, struct state_compare *out)
+static bool find_end_marker_compare(const struct state_command *command, struct state_compare *out)
 {
     struct state_txn txn;
 
@@ -58,21 +58,22 @@ static bool find_compare(const struct state_command *command, struct state_compa
 
 /* Returns why a holder left, according to a log entry. An entry without a request id is an expiry,
  * because only the leader writes such entries. */
-enum lock_end lock_end_of(const struct state_command *command)
+enum lock_end lock_end_from_entry(const struct state_command *command)
 {
     struct state_compare says;
 
-    if (command->request.node == 0) {
+    if (command->request_id.origin_node == 0) {
         return LOCK_END_EXPIRED;
     }
-    return find_compare(command, &says) ? lock_end_from_client(says.number) : LOCK_END_RELEASED;
+    return find_end_marker_compare(command, &says) ? lock_end_from_client(says.operand)
+                                                   : LOCK_END_RELEASED;
 }
 
-struct instance_facts lock_end_facts(const struct state_command *command)
+struct instance_facts lock_end_failure_facts(const struct state_command *command)
 {
     struct state_compare says;
 
-    if (!find_compare(command, &says) || says.key_size <= ABSENT_KEY_SIZE ||
+    if (!find_end_marker_compare(command, &says) || says.key_size <= ABSENT_KEY_SIZE ||
         memcmp(says.key, absent_key, ABSENT_KEY_SIZE) != 0) {
         return (struct instance_facts){0};
     }

@@ -29,16 +29,16 @@ enum lock_end lock_end_from_client(uint64_t number);
 
 /* Returns a transaction that revokes a holder's lease and carries the reason. The caller gets one
  * reference. */
-struct blob *lock_end_txn(const struct state_op *revoke, enum lock_end reason);
-/* Like lock_end_txn(), but also carries the facts that the holder has reported, if they explain a
- * failure. */
+struct blob *lock_end_revoke_txn(const struct state_op *revoke, enum lock_end reason);
+/* Like lock_end_revoke_txn(), but also carries the facts that the holder has reported, if they
+ * explain a failure. */
 struct blob *lock_end_txn_with_facts(const struct state_op *revoke, enum lock_end reason,
                                      const struct instance_facts *facts);
 /* Returns the facts about a failed holder that a log entry carries. They are empty if it has
  * none. */
-struct instance_facts lock_end_facts(const struct state_command *command);
+struct instance_facts lock_end_failure_facts(const struct state_command *command);
 /* Returns why a holder left, according to the log entry that ended it. Never returns MOVED or
  * EVICTED, which are known only from the flags of the lease (core/state/internal_keys.h). */
-enum lock_end lock_end_of(const struct state_command *command);
+enum lock_end lock_end_from_entry(const struct state_command *command);
 
 #endif

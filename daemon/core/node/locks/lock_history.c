@@ -16,7 +16,7 @@ enum { FLOOR_MS = 60 * 1000 };
 
 /* ---- Records ---- */
 
-static int by_name(const struct lock_record *a, const struct lock_record *b)
+static int compare_by_name(const struct lock_record *a, const struct lock_record *b)
 {
     return key_compare(a->name, a->name_size, b->name, b->name_size);
 }
@@ -39,7 +39,7 @@ static void record_free(struct lock_record *r)
 }
 
 /* cppcheck-suppress unknownMacro */
-TREE_FUNCTIONS(lock_records, lock_record, link, by_name)
+TREE_FUNCTIONS(lock_records, lock_record, link, compare_by_name)
 TREE_CLEAR(lock_records, lock_record, link, record_free)
 
 void lock_history_done(struct lock_history *h)
@@ -48,7 +48,8 @@ void lock_history_done(struct lock_history *h)
     *h = (struct lock_history){0};
 }
 
-static struct lock_record *find(const struct lock_history *h, const void *name, size_t name_size)
+static struct lock_record *find_record(const struct lock_history *h, const void *name,
+                                       size_t name_size)
 {
     struct lock_record *r = RB_ROOT(&h->records);
 
@@ -66,25 +67,26 @@ static struct lock_record *find(const struct lock_history *h, const void *name, 
 const struct lock_record *lock_history_find(const struct lock_history *h, const void *name,
                                             size_t name_size)
 {
-    return find(h, name, name_size);
+    return find_record(h, name, name_size);
 }
 
-static bool has_holder(const struct lock_record *r, const struct state_kv *holder)
+static bool is_held_by(const struct lock_record *r, const struct state_kv *holder)
 {
     return r->fence == holder->create_revision && r->lease == holder->lease;
 }
 
-const struct lock_record *lock_history_of(const struct lock_history *h,
-                                          const struct state_kv *holder)
+const struct lock_record *lock_history_find_by_holder(const struct lock_history *h,
+                                                      const struct state_kv *holder)
 {
-    uint16_t prefix_size = state_candidate_prefix(holder);
-    const struct lock_record *r = prefix_size ? find(h, holder->key, prefix_size - 1U) : NULL;
+    uint16_t prefix_size = state_candidate_prefix_size(holder);
+    const struct lock_record *r =
+        prefix_size ? find_record(h, holder->key, prefix_size - 1U) : NULL;
 
-    return r && has_holder(r, holder) ? r : NULL;
+    return r && is_held_by(r, holder) ? r : NULL;
 }
 
-static struct lock_record *add(struct lock_history *h, const struct lock_record *like,
-                               const void *name)
+static struct lock_record *add_record_copy(struct lock_history *h, const struct lock_record *like,
+                                           const void *name)
 {
     struct lock_record *r = mem_alloc(sizeof *r + like->name_size);
 
@@ -103,33 +105,34 @@ static void drop_if_unused(struct lock_history *h, struct lock_record *r)
 
 /* ---- Which records have a log ---- */
 
-static void add_to_logged(struct lock_history *h, struct lock_record *r)
+static void add_to_records_with_log(struct lock_history *h, struct lock_record *r)
 {
-    uint32_t at = h->count++;
+    uint32_t at = h->log_count++;
 
     rd_assert(at < LOCK_HISTORY_NAMES);
-    for (; at > 0 && by_name(h->logged[at - 1], r) > 0; at--) {
-        h->logged[at] = h->logged[at - 1];
+    for (; at > 0 && compare_by_name(h->records_with_log[at - 1], r) > 0; at--) {
+        h->records_with_log[at] = h->records_with_log[at - 1];
     }
-    h->logged[at] = r;
+    h->records_with_log[at] = r;
 }
 
 static void drop_log(struct lock_history *h, struct lock_record *r)
 {
-    h->unlogged += r->log->unlogged;
+    h->unreported_changes += r->log->unreported_changes;
     log_free(r->log);
     r->log = NULL;
     drop_if_unused(h, r);
 }
 
-/* Returns the threshold of lock_analysis_recency() above which a log is kept regardless of its
- * score. At most LOCK_HISTORY_LATEST logs are above it, including a new log with `new_claim`. */
+/* Returns the threshold of lock_analysis_last_loss_rank() above which a log is kept regardless of
+ * its score. At most LOCK_HISTORY_LATEST logs are above it, including a new log with
+ * `new_claim`. */
 static uint64_t recency_threshold(const struct lock_history *h, uint64_t new_claim)
 {
     uint64_t best[LOCK_HISTORY_LATEST + 1] = {new_claim}; /* the greatest first */
 
-    for (uint32_t i = 0; i < h->count; i++) {
-        uint64_t claim = lock_analysis_recency(h->logged[i]);
+    for (uint32_t i = 0; i < h->log_count; i++) {
+        uint64_t claim = lock_analysis_last_loss_rank(h->records_with_log[i]);
 
         for (uint32_t at = LOCK_HISTORY_LATEST + 1; at-- > 0 && best[at] < claim;) {
             best[at] = at > 0 && best[at - 1] < claim ? best[at - 1] : claim;
@@ -140,35 +143,40 @@ static uint64_t recency_threshold(const struct lock_history *h, uint64_t new_cla
 
 /* Makes space for the new log of `r`, if necessary by dropping the log with the lowest score.
  * Returns false if no log has a lower score and `r` does not qualify for a reserved slot. */
-static bool make_room(struct lock_history *h, const struct lock_record *r, uint64_t now_ms)
+static bool make_space_for_log(struct lock_history *h, const struct lock_record *r, uint64_t now_ms)
 {
-    uint64_t score = lock_analysis_score(r, now_ms), claim = lock_analysis_recency(r);
+    uint64_t score = lock_analysis_keep_score(r, now_ms), claim = lock_analysis_last_loss_rank(r);
     uint32_t lowest = 0;
 
-    if (h->count < LOCK_HISTORY_NAMES) {
+    if (h->log_count < LOCK_HISTORY_NAMES) {
         return true;
     }
-    if (!claim && now_ms < h->min_score_until_ms && score <= h->min_score) {
+    if (!claim && now_ms < h->score_cache_expiry_ms && score <= h->cached_min_keep_score) {
         return false;
     }
     uint64_t void_claim = recency_threshold(h, claim);
 
-    h->min_score = UINT64_MAX;
-    h->min_score_until_ms = now_ms + FLOOR_MS;
-    for (uint32_t i = 0; i < h->count; i++) {
-        bool stays = lock_analysis_recency(h->logged[i]) > void_claim;
-        uint64_t other = stays ? UINT64_MAX : lock_analysis_score(h->logged[i], now_ms);
-        bool is_younger = h->logged[i]->log->first_ms > h->logged[lowest]->log->first_ms;
+    h->cached_min_keep_score = UINT64_MAX;
+    h->score_cache_expiry_ms = now_ms + FLOOR_MS;
+    for (uint32_t i = 0; i < h->log_count; i++) {
+        bool stays = lock_analysis_last_loss_rank(h->records_with_log[i]) > void_claim;
+        uint64_t other =
+            stays ? UINT64_MAX : lock_analysis_keep_score(h->records_with_log[i], now_ms);
+        bool is_younger = h->records_with_log[i]->log->first_seen_ms >
+                          h->records_with_log[lowest]->log->first_seen_ms;
 
-        lowest = other < h->min_score || (other == h->min_score && is_younger) ? i : lowest;
-        h->min_score = min_u64(other, h->min_score);
+        lowest =
+            other < h->cached_min_keep_score || (other == h->cached_min_keep_score && is_younger)
+                ? i
+                : lowest;
+        h->cached_min_keep_score = min_u64(other, h->cached_min_keep_score);
     }
-    if (score <= h->min_score && claim <= void_claim) {
+    if (score <= h->cached_min_keep_score && claim <= void_claim) {
         return false;
     }
-    drop_log(h, h->logged[lowest]);
-    for (h->count--; lowest < h->count; lowest++) {
-        h->logged[lowest] = h->logged[lowest + 1];
+    drop_log(h, h->records_with_log[lowest]);
+    for (h->log_count--; lowest < h->log_count; lowest++) {
+        h->records_with_log[lowest] = h->records_with_log[lowest + 1];
     }
     return true;
 }
@@ -176,11 +184,11 @@ static bool make_room(struct lock_history *h, const struct lock_record *r, uint6
 bool lock_history_restore(struct lock_history *h, const struct lock_record *record,
                           const void *name)
 {
-    if (find(h, name, record->name_size)) {
+    if (find_record(h, name, record->name_size)) {
         log_free(record->log);
         return false;
     }
-    add_to_logged(h, add(h, record, name));
+    add_to_records_with_log(h, add_record_copy(h, record, name));
     h->has_local_times = false;
     return true;
 }
@@ -191,12 +199,12 @@ struct history_event {
     const struct state *state;
     const struct state_command *command; /* NULL if the entries were not seen */
     uint64_t at_ms;
-    uint64_t seen_ms; /* 0 if the entry is not new */
+    uint64_t local_wall_ms; /* 0 if the entry is not new */
 };
 
 /* Returns the size of the public part of a holder's value, at most LOCK_HISTORY_VALUE_MAX. The cut
  * does not split a UTF-8 character. */
-size_t lock_history_public_size(const struct state_kv *kv)
+size_t lock_history_shown_value_size(const struct state_kv *kv)
 {
     const size_t public_size = password_offset(kv->value, kv->value_size);
     size_t size = LOCK_HISTORY_VALUE_MAX;
@@ -210,9 +218,9 @@ size_t lock_history_public_size(const struct state_kv *kv)
     return size;
 }
 
-static void set_value(struct lock_change *change, const struct state_kv *holder)
+static void copy_holder_value(struct lock_change *change, const struct state_kv *holder)
 {
-    change->value_size = (uint8_t)lock_history_public_size(holder);
+    change->value_size = (uint8_t)lock_history_shown_value_size(holder);
     change->is_value_cut = change->value_size < holder->value_size;
     if (change->value_size) {
         memcpy(change->value, holder->value, change->value_size);
@@ -221,44 +229,44 @@ static void set_value(struct lock_change *change, const struct state_kv *holder)
 
 /* Returns true if a lease has this flag, or had it until the current entry. The flags of a lease
  * are deleted in the same entry as the lease. */
-static bool had_flag(const struct state *state, enum candidate_flag mark, uint64_t lease)
+static bool lease_had_flag(const struct state *state, enum candidate_flag mark, uint64_t lease)
 {
     struct internal_key memory;
     const struct state_op op = candidate_flag_op(STATE_OP_PUT, mark, lease, &memory);
     struct state_kv found;
 
     return state_get(state, op.key, op.key_size, &found) ||
-           state_has_deleted(state, op.key, op.key_size);
+           state_key_was_just_deleted(state, op.key, op.key_size);
 }
 
-static void explain_end(const struct lock_record *r, const struct history_event *e,
-                        struct lock_change *out)
+static void set_end_cause(const struct lock_record *r, const struct history_event *e,
+                          struct lock_change *out)
 {
-    enum lock_end end = lock_end_of(e->command);
-    const struct instance_facts facts = lock_end_facts(e->command);
+    enum lock_end end = lock_end_from_entry(e->command);
+    const struct instance_facts facts = lock_end_failure_facts(e->command);
 
     out->failure = facts.cause.code ? mem_dup(&facts, sizeof facts) : NULL;
-    out->ttl_ms = end == LOCK_END_EXPIRED ? r->ttl_ms : 0;
-    out->gap_ms = out->fence ? 0 : LOCK_HISTORY_NO_GAP;
+    out->expired_ttl_ms = end == LOCK_END_EXPIRED ? r->ttl_ms : 0;
+    out->free_before_ms = out->fence ? 0 : LOCK_HISTORY_NO_GAP;
     out->was_killed = end == LOCK_END_KILLED;
     out->cause = (uint8_t)(out->was_killed ? LOCK_END_STOPPED : end);
-    if (had_flag(e->state, CANDIDATE_FLAG_EVICTED, r->lease)) {
+    if (lease_had_flag(e->state, CANDIDATE_FLAG_EVICTED, r->lease)) {
         out->cause = LOCK_END_EVICTED;
     } else if (!lock_analysis_is_failure(out) &&
-               had_flag(e->state, CANDIDATE_FLAG_ASKED, r->lease)) {
+               lease_had_flag(e->state, CANDIDATE_FLAG_ASKED, r->lease)) {
         out->cause = LOCK_END_MOVED;
     }
 }
 
-static void explain_start(const struct lock_record *r, struct lock_change *out)
+static void set_acquired_cause(const struct lock_record *r, struct lock_change *out)
 {
     out->cause = LOCK_CAUSE_ACQUIRED;
-    if (r->log && !r->log->has_hole && r->cause != LOCK_CAUSE_UNSEEN) {
-        out->gap_ms = out->at_ms > r->since_ms ? out->at_ms - r->since_ms : 0;
+    if (r->log && !r->log->may_lack_changes && r->cause != LOCK_CAUSE_UNSEEN) {
+        out->free_before_ms = out->at_ms > r->changed_at_ms ? out->at_ms - r->changed_at_ms : 0;
     }
 }
 
-static void append(struct lock_log *log, const struct lock_change *change)
+static void append_change(struct lock_log *log, const struct lock_change *change)
 {
     struct lock_change *last = log->count ? &log->changes[log->count - 1] : NULL;
 
@@ -268,25 +276,26 @@ static void append(struct lock_log *log, const struct lock_change *change)
     if (last && log->count == LOCK_HISTORY_CHANGES) {
         mem_free(log->changes[0].failure);
         memmove(log->changes, log->changes + 1, --log->count * sizeof *change);
-        log->is_cut = true;
+        log->is_truncated = true;
     }
     log->changes = mem_grow(log->changes, log->count, &log->capacity, sizeof *change);
     log->changes[log->count++] = *change;
-    log->has_hole = false;
+    log->may_lack_changes = false;
 }
 
-struct lock_change lock_history_last(const struct lock_record *r, const struct state_kv *holder)
+struct lock_change lock_history_last_change(const struct lock_record *r,
+                                            const struct state_kv *holder)
 {
-    struct lock_change last = {.at_ms = r->since_ms,
-                               .local_ms = r->seen_ms,
+    struct lock_change last = {.at_ms = r->changed_at_ms,
+                               .local_wall_ms = r->change_seen_at_ms,
                                .fence = r->fence,
-                               .gap_ms = LOCK_HISTORY_NO_GAP,
+                               .free_before_ms = LOCK_HISTORY_NO_GAP,
                                .member = r->member,
                                .is_value_cut = true,
                                .cause = r->cause};
 
     if (holder) {
-        set_value(&last, holder);
+        copy_holder_value(&last, holder);
     }
     return last;
 }
@@ -294,43 +303,43 @@ struct lock_change lock_history_last(const struct lock_record *r, const struct s
 static void begin_log(struct lock_record *r, const struct state_kv *holder, uint64_t now_ms)
 {
     r->log = mem_zalloc(sizeof *r->log);
-    r->log->first_ms = r->fence ? r->busy_ms : now_ms;
-    r->log->is_cut = r->fence && lock_cause_is_end(r->cause);
+    r->log->first_seen_ms = r->fence ? r->busy_since_ms : now_ms;
+    r->log->is_truncated = r->fence && lock_cause_is_end(r->cause);
     if (r->fence) {
-        const struct lock_change first = lock_history_last(r, holder);
+        const struct lock_change first = lock_history_last_change(r, holder);
 
-        append(r->log, &first);
+        append_change(r->log, &first);
     }
 }
 
-static void take_holder(struct lock_record *r, const struct history_event *e,
-                        const struct state_kv *holder)
+static void set_record_holder(struct lock_record *r, const struct history_event *e,
+                              const struct state_kv *holder)
 {
-    const struct state_lease *lease = state_lease(e->state, holder->lease);
+    const struct state_lease *lease = state_find_lease(e->state, holder->lease);
     const struct candidate_flags marks =
         lease ? candidate_flags_find(e->state, holder->lease) : (struct candidate_flags){0};
 
     if (!r->fence) {
-        r->busy_ms = e->at_ms;
+        r->busy_since_ms = e->at_ms;
         r->had_waiter = false;
     }
     r->fence = holder->create_revision;
     r->lease = holder->lease;
-    r->since_ms = e->at_ms;
-    r->seen_ms = e->seen_ms;
+    r->changed_at_ms = e->at_ms;
+    r->change_seen_at_ms = e->local_wall_ms;
     r->ttl_ms = lease ? lease->ttl_s * 1000 : 0;
     r->member = marks.member;
-    r->reports_stops = marks.yields;
+    r->holder_reports_stops = marks.yields_when_asked;
     r->is_service =
         lease &&
         status_record_find(e->state, cursor_over(r->name, r->name_size), holder->lease).flags &
             CANDIDATE_SERVICE;
 }
 
-static bool is_run_once(const struct state *state, const struct lock_record *r)
+static bool is_once_job_lock(const struct state *state, const struct lock_record *r)
 {
     return r->name_size > 0 && r->name_size <= STATE_NAME_MAX &&
-           runs_find(state, r->name, r->name_size).revision != 0;
+           runs_find_last_run(state, r->name, r->name_size).revision != 0;
 }
 
 /* Returns true if the holder between the changes `begin` and `end` expired without ever running. A
@@ -339,24 +348,25 @@ static bool is_run_once(const struct state *state, const struct lock_record *r)
 static bool has_never_run(const struct lock_record *r, const struct lock_change *begin,
                           const struct lock_change *end)
 {
-    return r->reports_stops && end->cause == LOCK_END_EXPIRED && lock_cause_is_end(begin->cause) &&
-           !begin->is_evicted && begin->term == end->term &&
-           end->at_ms + end->ttl_ms / 10 < begin->at_ms + end->ttl_ms;
+    return r->holder_reports_stops && end->cause == LOCK_END_EXPIRED &&
+           lock_cause_is_end(begin->cause) && !begin->is_evicted && begin->term == end->term &&
+           end->at_ms + end->expired_ttl_ms / 10 < begin->at_ms + end->expired_ttl_ms;
 }
 
-static void retract_holder(struct lock_change *begin, struct lock_change *end)
+static void erase_holder_that_never_ran(struct lock_change *begin, struct lock_change *end)
 {
     if (end->fence) {
-        end->gap_ms = begin->gap_ms + max_u64(end->at_ms, begin->at_ms) - begin->at_ms;
+        end->free_before_ms =
+            begin->free_before_ms + max_u64(end->at_ms, begin->at_ms) - begin->at_ms;
     }
-    end->ttl_ms = 0;
+    end->expired_ttl_ms = 0;
     *begin = (struct lock_change){.at_ms = begin->at_ms,
-                                  .gap_ms = LOCK_HISTORY_NO_GAP,
-                                  .ttl_ms = begin->ttl_ms,
+                                  .free_before_ms = LOCK_HISTORY_NO_GAP,
+                                  .expired_ttl_ms = begin->expired_ttl_ms,
                                   .term = begin->term,
-                                  .local_ms = begin->local_ms,
+                                  .local_wall_ms = begin->local_wall_ms,
                                   .revision = begin->revision,
-                                  .previous = begin->previous,
+                                  .previous_member = begin->previous_member,
                                   .failure = begin->failure,
                                   .cause = begin->cause};
 }
@@ -366,77 +376,78 @@ static void record_change(struct lock_record *r, const struct history_event *e,
 {
     struct lock_change change = {.at_ms = e->at_ms,
                                  .fence = holder->create_revision,
-                                 .gap_ms = LOCK_HISTORY_NO_GAP,
+                                 .free_before_ms = LOCK_HISTORY_NO_GAP,
                                  .term = e->command ? state_term(e->state) : 0,
-                                 .local_ms = e->seen_ms,
+                                 .local_wall_ms = e->local_wall_ms,
                                  .revision = e->command ? state_revision(e->state) : 0,
                                  .was_service = r->is_service,
-                                 .reported_stops = r->reports_stops,
-                                 .previous = r->member,
+                                 .holder_reported_stops = r->holder_reports_stops,
+                                 .previous_member = r->member,
                                  .cause = LOCK_CAUSE_UNSEEN};
 
     if (e->command && r->fence) {
-        explain_end(r, e, &change);
+        set_end_cause(r, e, &change);
     } else if (e->command) {
-        explain_start(r, &change);
+        set_acquired_cause(r, &change);
     }
     if (!r->log) {
         begin_log(r, NULL, e->at_ms);
     }
     if (!change.fence) {
-        r->log->is_abandoned = lock_analysis_abandons(r, &change) && !is_run_once(e->state, r);
+        r->log->is_abandoned =
+            lock_analysis_end_abandons(r, &change) && !is_once_job_lock(e->state, r);
     }
     if (r->fence && has_never_run(r, &r->log->changes[r->log->count - 1], &change)) {
-        retract_holder(&r->log->changes[r->log->count - 1], &change);
+        erase_holder_that_never_ran(&r->log->changes[r->log->count - 1], &change);
     }
-    take_holder(r, e, holder);
+    set_record_holder(r, e, holder);
     r->cause = change.cause;
     change.member = r->member;
     change.is_evicted = e->command && change.fence && lease_is_evicted(e->state, r->lease);
-    set_value(&change, holder);
-    append(r->log, &change);
-    r->log->unlogged += e->seen_ms != 0;
-    r->log->holders += e->seen_ms && change.fence;
-    r->log->failures += e->seen_ms && lock_analysis_is_failure(&change);
+    copy_holder_value(&change, holder);
+    append_change(r->log, &change);
+    r->log->unreported_changes += e->local_wall_ms != 0;
+    r->log->holder_count += e->local_wall_ms && change.fence;
+    r->log->failure_count += e->local_wall_ms && lock_analysis_is_failure(&change);
 }
 
 /* Finishes an update of a record's log. A log that is new (`had_log` is false) is dropped again
- * unless make_room() finds space for it. */
+ * unless make_space_for_log() finds space for it. */
 static void finish_log_update(struct lock_history *h, struct lock_record *r, bool had_log,
                               uint64_t now_ms)
 {
-    uint64_t score = lock_analysis_score(r, now_ms);
+    uint64_t score = lock_analysis_keep_score(r, now_ms);
 
-    if (!had_log && !make_room(h, r, now_ms)) {
+    if (!had_log && !make_space_for_log(h, r, now_ms)) {
         drop_log(h, r);
         return;
     }
     if (!had_log) {
-        add_to_logged(h, r);
+        add_to_records_with_log(h, r);
     }
-    h->min_score = min_u64(score, h->min_score);
-    h->has_local_times &= r->log->changes[r->log->count - 1].local_ms != 0;
-    h->edits++;
+    h->cached_min_keep_score = min_u64(score, h->cached_min_keep_score);
+    h->has_local_times &= r->log->changes[r->log->count - 1].local_wall_ms != 0;
+    h->edit_count++;
 }
 
 static void update_record(struct lock_history *h, const struct history_event *e,
                           const uint8_t *name, uint16_t name_size)
 {
     const struct state_lock_queue line = state_lock_queue(e->state, name, name_size);
-    struct lock_record *r = find(h, name, name_size);
+    struct lock_record *r = find_record(h, name, name_size);
 
     if (!r && line.length == 0) {
         return;
     }
-    r = r ? r : add(h, &(struct lock_record){.name_size = name_size}, name);
+    r = r ? r : add_record_copy(h, &(struct lock_record){.name_size = name_size}, name);
     bool had_log = r->log != NULL;
 
-    if (!has_holder(r, &line.first)) {
-        record_change(r, e, &line.first);
+    if (!is_held_by(r, &line.holder)) {
+        record_change(r, e, &line.holder);
     } else if (r->had_waiter || line.length < 2) {
         return;
     } else if (!had_log) {
-        begin_log(r, &line.first, e->at_ms);
+        begin_log(r, &line.holder, e->at_ms);
     }
     r->had_waiter |= line.length > 1;
     finish_log_update(h, r, had_log, e->at_ms);
@@ -449,7 +460,7 @@ static void update_record(struct lock_history *h, const struct history_event *e,
  * the record of forgotten locks was written. */
 static bool is_forgotten(const struct lock_record *r, const struct state *state)
 {
-    const uint64_t revision = forgotten_at(state, cursor_over(r->name, r->name_size));
+    const uint64_t revision = forgotten_lock_revision(state, cursor_over(r->name, r->name_size));
     const struct state_lock_queue line = state_lock_queue(state, r->name, r->name_size);
 
     for (uint32_t i = 0; i < r->log->count; i++) {
@@ -457,46 +468,46 @@ static bool is_forgotten(const struct lock_record *r, const struct state *state)
             return false;
         }
     }
-    return revision && !(line.length && has_holder(r, &line.first));
+    return revision && !(line.length && is_held_by(r, &line.holder));
 }
 
 static void drop_forgotten(struct lock_history *h, const struct state *state)
 {
     uint32_t kept = 0;
 
-    for (uint32_t i = 0; i < h->count; i++) {
-        struct lock_record *r = h->logged[i];
+    for (uint32_t i = 0; i < h->log_count; i++) {
+        struct lock_record *r = h->records_with_log[i];
 
         if (is_forgotten(r, state)) {
             record_free(RB_REMOVE(lock_records, &h->records, r));
-            h->edits++;
+            h->edit_count++;
         } else {
-            h->logged[kept++] = r;
+            h->records_with_log[kept++] = r;
         }
     }
-    h->count = kept;
+    h->log_count = kept;
 }
 
 /* ---- Ages ---- */
 
-static uint64_t shifted(uint64_t at_ms, int64_t step_ms)
+static uint64_t shift_timestamp(uint64_t at_ms, int64_t step_ms)
 {
     return (int64_t)at_ms + step_ms > 0 ? (uint64_t)((int64_t)at_ms + step_ms) : 1;
 }
 
-void lock_history_follow_clock(struct lock_history *h, mono_ms now, uint64_t now_ms)
+void lock_history_on_clock_step(struct lock_history *h, mono_ms now, uint64_t now_ms)
 {
     enum { STEP_MIN_MS = 1000 }; /* the two clocks are not read at the same moment */
     const int64_t drift_ms = h->clock_offset ? (int64_t)(now_ms - now - h->clock_offset) : 0;
     const int64_t step_ms = drift_ms > STEP_MIN_MS || drift_ms < -STEP_MIN_MS ? drift_ms : 0;
 
     h->clock_offset = now_ms - now;
-    for (uint32_t i = 0; i < h->count && (step_ms || !h->has_local_times); i++) {
-        const struct lock_log *log = h->logged[i]->log;
+    for (uint32_t i = 0; i < h->log_count && (step_ms || !h->has_local_times); i++) {
+        const struct lock_log *log = h->records_with_log[i]->log;
 
         for (struct lock_change *c = log->changes; c < log->changes + log->count; c++) {
-            c->local_ms =
-                c->local_ms ? shifted(c->local_ms, step_ms) : lock_change_guess_time(c, now_ms);
+            c->local_wall_ms = c->local_wall_ms ? shift_timestamp(c->local_wall_ms, step_ms)
+                                                : lock_change_guess_time(c, now_ms);
         }
     }
     h->has_local_times = true;
@@ -506,16 +517,17 @@ void lock_history_follow_clock(struct lock_history *h, mono_ms now, uint64_t now
 
 static void continue_search(struct lock_history *h, const struct history_event *e)
 {
-    struct lock_search *search = &h->search;
+    struct lock_search *search = &h->held_lock_search;
     struct state_lock_queue line;
 
-    for (uint32_t i = 0; i < LOCK_HISTORY_SEARCH_STEP && search->is_on; i++) {
-        search->is_on = state_lock_queue_from(e->state, search->from, search->from_size, &line);
-        if (search->is_on) {
-            update_record(h, e, line.first.key, line.name_size);
-            memcpy(search->from, line.first.key, line.name_size);
-            search->from[line.name_size] = 0; /* the lowest name after it */
-            search->from_size = line.name_size + 1U;
+    for (uint32_t i = 0; i < LOCK_HISTORY_SEARCH_STEP && search->is_running; i++) {
+        search->is_running =
+            state_first_lock_queue_from(e->state, search->next_name, search->next_name_size, &line);
+        if (search->is_running) {
+            update_record(h, e, line.holder.key, line.name_size);
+            memcpy(search->next_name, line.holder.key, line.name_size);
+            search->next_name[line.name_size] = 0; /* the lowest name after it */
+            search->next_name_size = line.name_size + 1U;
         }
     }
 }
@@ -524,17 +536,18 @@ static void continue_search(struct lock_history *h, const struct history_event *
  * yet. */
 static bool awaits_search(const struct lock_history *h, struct cursor name)
 {
-    if (!h->search.is_on ||
-        key_compare(name.data, name.left, h->search.from, h->search.from_size) < 0) {
+    if (!h->held_lock_search.is_running ||
+        key_compare(name.data, name.left, h->held_lock_search.next_name,
+                    h->held_lock_search.next_name_size) < 0) {
         return false;
     }
-    const struct lock_record *r = find(h, name.data, name.left);
+    const struct lock_record *r = find_record(h, name.data, name.left);
     return !r || !r->fence;
 }
 
 /* Returns the first record from `r` on whose lock is held, or NULL. update_record() may free the
  * record of any free lock, so only a held one is safe as the next record of an iteration. */
-static struct lock_record *first_held(struct lock_record *r)
+static struct lock_record *next_held_record(struct lock_record *r)
 {
     while (r && !r->fence) {
         r = RB_NEXT(lock_records, , r);
@@ -546,16 +559,16 @@ static void compare_with_state(struct lock_history *h, const struct history_even
 {
     uint64_t revision = state_revision(e->state);
 
-    for (uint32_t i = 0; i < h->count && revision > h->revision; i++) {
-        h->logged[i]->log->has_hole = !h->logged[i]->fence;
+    for (uint32_t i = 0; i < h->log_count && revision > h->revision; i++) {
+        h->records_with_log[i]->log->may_lack_changes = !h->records_with_log[i]->fence;
     }
-    for (struct lock_record *r = first_held(RB_MIN(lock_records, &h->records)), *next; r;
+    for (struct lock_record *r = next_held_record(RB_MIN(lock_records, &h->records)), *next; r;
          r = next) {
-        next = first_held(RB_NEXT(lock_records, , r));
+        next = next_held_record(RB_NEXT(lock_records, , r));
         update_record(h, e, r->name, r->name_size);
     }
     drop_forgotten(h, e->state);
-    h->search = (struct lock_search){.is_on = true};
+    h->held_lock_search = (struct lock_search){.is_running = true};
     h->revision = revision;
     h->is_current = true;
 }
@@ -571,8 +584,8 @@ void lock_history_catch_up(struct lock_history *h, const struct state *state, ui
     continue_search(h, &e);
 }
 
-void lock_history_applied(struct lock_history *h, const struct state *state,
-                          const struct state_command *command, uint64_t now_ms)
+void lock_history_on_entry(struct lock_history *h, const struct state *state,
+                           const struct state_command *command, uint64_t now_ms)
 {
     struct cursor name;
 
@@ -581,10 +594,10 @@ void lock_history_applied(struct lock_history *h, const struct state *state,
         return;
     }
     h->revision = state_revision(state);
-    if (forgotten_is_new(state)) {
+    if (forgotten_in_last_revision(state)) {
         drop_forgotten(h, state);
     }
-    for (uint32_t at = 0; state_changed_lock_queue(state, &at, &name);) {
+    for (uint32_t at = 0; state_next_changed_lock(state, &at, &name);) {
         const struct history_event seen = {state, command, command->time_ms, now_ms};
         const struct history_event unseen = {.state = state, .at_ms = command->time_ms};
 

@@ -17,26 +17,28 @@ enum {
     LOCK_NEWS_ALL_EVERY_MS = 1000,
 };
 
-struct lock_news {
-    mono_ms log_limit_until[2]; /* the shared limits: ordinary locks, then important ones */
-    mono_ms counted_until;      /* the rate limit of lock_news_left_out() */
-    mono_ms due;                /* when a pending change can be logged; 0 if none is pending */
-    uint64_t edits;             /* the history's `edits` at the last call */
-    uint32_t next;              /* the lock that is first in the next call */
+struct lock_change_logger {
+    mono_ms rate_limit_until[2]; /* the shared limits: ordinary locks, then important ones */
+    mono_ms next_skip_report_at; /* the rate limit of lock_news_take_skip_count() */
+    mono_ms next_line_at;        /* when a pending change can be logged; 0 if none is pending */
+    uint64_t seen_history_edits; /* the history's `seen_history_edits` at the last call */
+    uint32_t next_lock_index;    /* the lock that is first in the next call */
 };
 
 /* Logs one change of a lock. `left_out` is the number of changes of this lock directly before it
  * that were not logged. */
 typedef void lock_news_cb(void *arg, const struct lock_record *r, const struct lock_change *change,
                           uint32_t left_out);
-void lock_news_log(struct lock_news *news, struct lock_history *h, mono_ms now, lock_news_cb *cb,
-                   void *arg);
+void lock_news_log_changes(struct lock_change_logger *news, struct lock_history *h, mono_ms now,
+                           lock_news_cb *cb, void *arg);
 /* Returns and resets the number of changes that could not be logged because their lock's log was
  * dropped. Returns a nonzero count at most once per LOCK_NEWS_EVERY_MS. */
-uint64_t lock_news_left_out(struct lock_news *news, struct lock_history *h, mono_ms now);
-mono_ms lock_news_due(const struct lock_news *news,
-                      /* Returns when the rate limits next allow pending changes to be logged, or
+uint64_t lock_news_take_skip_count(struct lock_change_logger *news, struct lock_history *h,
+                                   mono_ms now);
+mono_ms
+lock_news_deadline(const struct lock_change_logger *news,
+                   /* Returns when the rate limits next allow pending changes to be logged, or
                        * UINT64_MAX if none is pending. */
-                      const struct lock_history *h);
+                   const struct lock_history *h);
 
 #endif

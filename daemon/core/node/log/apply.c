@@ -14,22 +14,23 @@ static void apply_membership(struct node *n, const struct raft_entry *e)
     rd_assert(e->data && membership_decode(e->data->data, e->data->size, e->index, m) == 0);
     for (uint32_t i = 0; i < m->tombstones_count; i++) {
         const struct raft_tombstone *gone = &m->tombstones[i];
-        if (gone->index != e->index) {
+        if (gone->removal_index != e->index) {
             continue;
         }
-        state_forget_requests(n->state, gone->id, checkpoint_rows(n));
-        if (gone->id == n->config.raft.id && uuid_equal(&gone->store, &n->config.raft.store)) {
-            writes_removed(n, true);
-            reads_removed(n);
+        state_forget_requests(n->state, gone->id, checkpoint_changed_rows(n));
+        if (gone->id == n->config.raft.id &&
+            uuid_equal(&gone->store_id, &n->config.raft.store_id)) {
+            writes_on_node_removed(n, true);
+            reads_on_node_removed(n);
         }
     }
-    spares_applied(n, m);
+    spares_report_applied_swap(n, m);
     mem_free(m);
 }
 
 /* Stops the process because the entry holds a command of a later version. Skipping it would make
  * this node's state differ from the others'. */
-static void refuse_command(struct node *n, raft_index index)
+static void fail_on_unknown_command(struct node *n, raft_index index)
 {
     char why[NODE_FATAL_SIZE];
 
@@ -37,7 +38,7 @@ static void refuse_command(struct node *n, raft_index index)
                    "entry %" PRIu64 " is a command that this raftd does not know: use the version "
                    "that wrote it, or a later one",
                    index);
-    output_fail(n, -RD_EFORMAT, why);
+    output_fatal_error(n, -RD_EFORMAT, why);
 }
 
 /* Applies a command entry to the state, and returns the number of keys that it examined. */
@@ -49,23 +50,23 @@ static uint32_t apply_command(struct node *n, const struct raft_entry *e)
     rd_assert(e->data);
     if (state_command_decode(e->data->data, e->data->size, &command) ||
         state_txn_version(command.txn, command.txn_size) == 0) {
-        refuse_command(n, e->index);
+        fail_on_unknown_command(n, e->index);
         return 0;
     }
-    struct node_write_slot *own = writes_find(n, e->index, &command.request);
+    struct node_write_slot *own = writes_find(n, e->index, &command.request_id);
     state_apply(n->state, e->index, e->term, e->data->data, e->data->size, &result,
-                checkpoint_rows(n), own ? own->results : NULL);
-    lock_history_applied(n->locks, n->state, &command,
-                         e->index > n->view_at_start.last ? n->wall_ms : 0);
-    stopwatches_applied(n);
-    leases_applied(n);
-    keepalives_applied(n);
+                checkpoint_changed_rows(n), own ? own->op_results : NULL);
+    lock_history_on_entry(n->lock_history, n->state, &command,
+                          e->index > n->view_at_start.last_index ? n->wall_ms : 0);
+    stopwatches_on_entry_applied(n);
+    leases_on_entry_applied(n);
+    keepalives_on_entry_applied(n);
     proposals_applied(n, e, &command, &result);
-    uint64_t quota = quota_applied(n, e->term, &command);
+    uint64_t quota = quota_learn_from_entry(n, e->term, &command);
     if (own) {
-        writes_complete(n, own, &result, result.repeated ? 0 : quota);
+        writes_complete(n, own, &result, result.is_duplicate ? 0 : quota);
     }
-    return state_examined(n->state);
+    return state_examined_key_count(n->state);
 }
 
 static uint32_t apply_entry(struct node *n, const struct raft_entry *e)
@@ -84,32 +85,34 @@ static uint32_t apply_entry(struct node *n, const struct raft_entry *e)
 
 /* Returns true if committed entries wait to be applied. Nothing is applied while a snapshot
  * replaces the state. */
-bool apply_is_behind(const struct node *n)
+bool apply_has_pending_entries(const struct node *n)
 {
     const struct raft_view view = core_view(n);
 
-    return state_index(n->state) < view.commit && !snapshot_receive_is_installing(n);
+    return state_applied_index(n->state) < view.commit && !snapshot_receive_is_installing(n);
 }
 
 void apply_turn(struct node *n)
 {
     enum { APPLY_ENTRIES = 64, APPLY_BYTES = 8 * 1024 * 1024 }; /* limits of one read */
     struct raft_entry entries[APPLY_ENTRIES];
-    uint32_t left = n->config.apply_max;
+    uint32_t left = n->config.apply_entries_max;
     uint32_t keys = 0; /* a few entries with many keys also fill a turn */
 
-    lock_history_follow_clock(n->locks, n->now, n->wall_ms);
-    lock_history_catch_up(n->locks, n->state, n->wall_ms);
+    lock_history_on_clock_step(n->lock_history, n->now, n->wall_ms);
+    lock_history_catch_up(n->lock_history, n->state, n->wall_ms);
     const struct raft_view view = core_view(n);
-    while (left > 0 && keys < STATE_DELETES_MAX && n->out.fatal == 0 && apply_is_behind(n)) {
-        raft_index behind = view.commit - state_index(n->state);
+    while (left > 0 && keys < STATE_DELETES_MAX && n->out.fatal == 0 &&
+           apply_has_pending_entries(n)) {
+        raft_index behind = view.commit - state_applied_index(n->state);
         uint32_t count = (uint32_t)min_u64(behind, APPLY_ENTRIES);
         count = min_u32(count, left);
-        count = raft_entries(n->raft, state_index(n->state) + 1, count, APPLY_BYTES, entries);
+        count = raft_read_entries(n->raft, state_applied_index(n->state) + 1, count, APPLY_BYTES,
+                                  entries);
         for (uint32_t i = 0; i < count; i++) {
             if (keys < STATE_DELETES_MAX && n->out.fatal == 0) {
                 keys += apply_entry(n, &entries[i]);
-                trim_count(n, &entries[i]);
+                trim_count_applied_entry(n, &entries[i]);
             }
             blob_unref(entries[i].data);
         }
@@ -119,16 +122,16 @@ void apply_turn(struct node *n)
 
 void apply_free(struct node *n)
 {
-    lock_history_done(n->locks);
-    mem_free(n->locks);
+    lock_history_done(n->lock_history);
+    mem_free(n->lock_history);
 }
 
 struct lock_history *node_lock_history(const struct node *n)
 {
-    return n->locks;
+    return n->lock_history;
 }
 
-void node_compact(struct node *n, uint64_t revision)
+void node_compact_history(struct node *n, uint64_t revision)
 {
-    state_compact(n->state, revision);
+    state_compact_history(n->state, revision);
 }

@@ -14,11 +14,12 @@ int node_restore_row(struct node *n, const void *key, size_t key_size, const voi
 
 int node_restore_applied(struct node *n, const struct state_position *position)
 {
-    int code = state_load_done(n->state, position->at.index, position->at.term, position->revision,
-                               position->digest);
+    int code = state_finish_load(n->state, position->log_point.index, position->log_point.term,
+                                 position->revision, position->digest);
 
-    code = code ? code : raft_restore_applied(n->raft, &position->at, position->installed);
-    n->checkpoint.index = code ? 0 : position->at.index;
+    code = code ? code
+                : raft_restore_applied(n->raft, &position->log_point, position->is_from_snapshot);
+    n->checkpoint.index = code ? 0 : position->log_point.index;
     return code;
 }
 
@@ -29,68 +30,70 @@ void node_restore_empty_state(struct node *n)
     n->checkpoint.index = 0;
 }
 
-static struct saved_owner owner_of(const struct node *n)
+static struct saved_history_owner own_cluster_and_store(const struct node *n)
 {
     const struct raft_view view = core_view(n);
 
-    return (struct saved_owner){.cluster = view.cluster, .store = n->config.raft.store};
+    return (struct saved_history_owner){.cluster_id = view.cluster,
+                                        .store_id = n->config.raft.store_id};
 }
 
-void node_restore_summary(struct node *n, const void *data, size_t size)
+void node_restore_history_summary(struct node *n, const void *data, size_t size)
 {
-    saved_restore(n->state, data, size, true); /* it may have come with a snapshot */
+    saved_history_restore(n->state, data, size, true); /* it may have come with a snapshot */
 }
 
 const char *node_restore_history(struct node *n, const void *data, size_t size)
 {
-    const struct saved_owner owner = owner_of(n);
+    const struct saved_history_owner owner = own_cluster_and_store(n);
 
-    return saved_load(n->state, &owner, data, size);
+    return saved_history_load(n->state, &owner, data, size);
 }
 
 void node_save_history(const struct node *n, size_t size_max, struct buf *out)
 {
-    const struct saved_owner owner = owner_of(n);
+    const struct saved_history_owner owner = own_cluster_and_store(n);
 
-    saved_encode(n->state, &owner, size_max, out);
+    saved_history_encode(n->state, &owner, size_max, out);
 }
 
 /* ---- Checkpointing ---- */
 
 enum { ROWS_BYTES = 64 * 1024 * 1024 }; /* above this size, older versions of a row are dropped */
 
-struct state_rows *checkpoint_rows(struct node *n)
+struct state_rows *checkpoint_changed_rows(struct node *n)
 {
     /* Many changes of the same keys on a slow disk must not fill the memory. */
-    if (n->checkpoint.rows.bytes.size > n->checkpoint.rows_limit) {
-        state_rows_compact(&n->checkpoint.rows);
-        n->checkpoint.rows_limit = max_u64(2 * n->checkpoint.rows.bytes.size, ROWS_BYTES);
+    if (n->checkpoint.changed_rows.bytes.size > n->checkpoint.compact_above_bytes) {
+        state_rows_deduplicate(&n->checkpoint.changed_rows);
+        n->checkpoint.compact_above_bytes =
+            max_u64(2 * n->checkpoint.changed_rows.bytes.size, ROWS_BYTES);
     }
-    return n->config.keeps_rows ? &n->checkpoint.rows : NULL;
+    return n->config.persists_state ? &n->checkpoint.changed_rows : NULL;
 }
 
 static bool has_snapshot_rows(const struct node *n)
 {
-    return snapshot_receive_is_whole(n) || snapshot_receive_has_part(n);
+    return snapshot_receive_is_complete(n) || snapshot_receive_should_stage(n);
 }
 
 /* Returns true if the disk has staged rows of a snapshot that was dropped. */
-static bool has_leftovers(const struct node *n)
+static bool has_abandoned_staged_rows(const struct node *n)
 {
-    return n->checkpoint.has_staged && !n->snapshot_in.has_parts;
+    return n->checkpoint.has_staged_rows && !n->snapshot_in.has_staged_parts;
 }
 
 bool node_checkpoint_is_urgent(const struct node *n)
 {
-    return has_snapshot_rows(n) || has_leftovers(n);
+    return has_snapshot_rows(n) || has_abandoned_staged_rows(n);
 }
 
-uint64_t node_checkpoint_bytes(const struct node *n)
+uint64_t node_unsaved_state_bytes(const struct node *n)
 {
-    return n->checkpoint.rows.bytes.size;
+    return n->checkpoint.changed_rows.bytes.size;
 }
 
-raft_index node_checkpointed_to(const struct node *n)
+raft_index node_checkpoint_index(const struct node *n)
 {
     return n->checkpoint.index;
 }
@@ -105,20 +108,20 @@ static void swap_rows(struct state_rows *a, struct state_rows *b)
 
 bool node_checkpoint_wanted(const struct node *n)
 {
-    raft_index applied = state_index(n->state);
+    raft_index applied = state_applied_index(n->state);
     const struct raft_view view = core_view(n);
 
-    if (!n->config.keeps_rows || n->checkpoint.under_way || snapshot_receive_is_installing(n)) {
+    if (!n->config.persists_state || n->checkpoint.under_way || snapshot_receive_is_installing(n)) {
         return false;
     }
     if (has_snapshot_rows(n)) { /* the snapshot's term has to be durable first */
-        return view.hard_saved;
+        return view.is_hard_state_durable;
     }
-    if (has_leftovers(n)) {
+    if (has_abandoned_staged_rows(n)) {
         return true;
     }
     /* A state that is ahead of the log on disk could not be restored. */
-    return applied != n->checkpoint.index && view.saved >= applied;
+    return applied != n->checkpoint.index && view.durable_index >= applied;
 }
 
 struct state_position node_applied_position(struct node *n)
@@ -126,7 +129,7 @@ struct state_position node_applied_position(struct node *n)
     struct state_position position = {.revision = state_revision(n->state),
                                       .digest = state_digest(n->state)};
 
-    raft_point_get(n->raft, state_index(n->state), &position.at);
+    raft_get_log_point(n->raft, state_applied_index(n->state), &position.log_point);
     return position;
 }
 
@@ -136,19 +139,19 @@ const struct node_checkpoint *node_checkpoint_take(struct node *n)
 
     rd_assert(node_checkpoint_wanted(n));
     n->checkpoint.under_way = true;
-    *current = (struct node_checkpoint){.summary = current->summary};
-    current->summary.size = 0;
+    *current = (struct node_checkpoint){.history_summary = current->history_summary};
+    current->history_summary.size = 0;
     if (has_snapshot_rows(n)) {
-        snapshot_receive_checkpoint(n, current);
-        n->checkpoint.has_staged |= current->is_staged;
-    } else if (has_leftovers(n)) {
-        current->is_staged = current->replaces_all = true;
+        snapshot_receive_fill_checkpoint(n, current);
+        n->checkpoint.has_staged_rows |= current->is_staged_part;
+    } else if (has_abandoned_staged_rows(n)) {
+        current->is_staged_part = current->replaces_all = true;
     } else {
-        saved_for_checkpoint(n->state, &current->summary);
-        n->checkpoint.rows_limit = ROWS_BYTES;
-        current->level = state_level(n->state);
+        saved_encode_for_checkpoint(n->state, &current->history_summary);
+        n->checkpoint.compact_above_bytes = ROWS_BYTES;
+        current->state_level = state_level(n->state);
         current->replaces_all = n->checkpoint.index == 0;
-        swap_rows(&current->rows, &n->checkpoint.rows);
+        swap_rows(&current->rows, &n->checkpoint.changed_rows);
         current->position = node_applied_position(n);
     }
     return current;
@@ -158,7 +161,7 @@ const struct node_checkpoint *node_checkpoint_take(struct node *n)
  * whole state. */
 static void checkpoint_done(struct node *n)
 {
-    raft_point_done(&n->checkpoint.current.position.at);
+    raft_point_done(&n->checkpoint.current.position.log_point);
     state_rows_done(&n->checkpoint.current.rows);
 }
 
@@ -175,14 +178,14 @@ void node_checkpointed(struct node *n)
 
     rd_assert(c->under_way);
     c->under_way = false;
-    if (c->current.is_staged) {
-        c->has_staged = c->current.rows.count > 0;
+    if (c->current.is_staged_part) {
+        c->has_staged_rows = c->current.rows.count > 0;
     } else if (snapshot_receive_is_installing(n)) {
-        c->has_staged &= !c->current.takes_staged;
-        state_rows_done(&c->rows); /* these belong to the state before the snapshot */
+        c->has_staged_rows &= !c->current.activates_staged_rows;
+        state_rows_done(&c->changed_rows); /* these belong to the state before the snapshot */
         snapshot_receive_written(n);
     } else {
-        c->index = c->current.position.at.index;
+        c->index = c->current.position.log_point.index;
     }
     checkpoint_done(n);
     checkpoint_turn(n);
@@ -196,21 +199,21 @@ void node_checkpoint_failed(struct node *n)
     n->checkpoint.under_way = false;
     /* There is one checkpoint at a time, so if the current snapshot has parts, this part belongs to
      * it. */
-    if (n->checkpoint.current.is_staged ? n->snapshot_in.has_parts
-                                        : snapshot_receive_is_installing(n)) {
-        snapshot_receive_failed(n);
-    } else if (!n->checkpoint.current.is_staged) {
-        state_rows_append(rows, &n->checkpoint.rows);
-        state_rows_compact(rows);
-        swap_rows(rows, &n->checkpoint.rows);
+    if (n->checkpoint.current.is_staged_part ? n->snapshot_in.has_staged_parts
+                                             : snapshot_receive_is_installing(n)) {
+        snapshot_receive_write_failed(n);
+    } else if (!n->checkpoint.current.is_staged_part) {
+        state_rows_append(rows, &n->checkpoint.changed_rows);
+        state_rows_deduplicate(rows);
+        swap_rows(rows, &n->checkpoint.changed_rows);
     }
     checkpoint_done(n);
 }
 
 void checkpoint_free(struct node *n)
 {
-    state_rows_done(&n->checkpoint.rows);
+    state_rows_done(&n->checkpoint.changed_rows);
     state_rows_done(&n->checkpoint.current.rows);
-    buf_done(&n->checkpoint.current.summary);
-    raft_point_done(&n->checkpoint.current.position.at);
+    buf_done(&n->checkpoint.current.history_summary);
+    raft_point_done(&n->checkpoint.current.position.log_point);
 }

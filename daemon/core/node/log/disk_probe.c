@@ -4,19 +4,19 @@
  * reserve for real batches and is reported anyway. */
 mono_ms disk_probe_deadline(const struct node *n)
 {
-    if (n->config.probe_ms == 0 || n->saving.under_way || n->disk.space.low || n->disk.is_lost ||
-        !self_member(n)) {
+    if (n->config.disk_probe_interval_ms == 0 || n->batch_write.under_way || n->disk.space.low ||
+        n->disk.is_log_lost || !self_member(n)) {
         return UINT64_MAX;
     }
-    return mono_later(n->saving.ended_at, n->started) + n->config.probe_ms;
+    return mono_later(n->batch_write.ended_at, n->started_at) + n->config.disk_probe_interval_ms;
 }
 
 void disk_probe_turn(struct node *n)
 {
-    n->saving.is_probe = n->saving.is_probe && n->saving.under_way;
+    n->batch_write.is_disk_probe = n->batch_write.is_disk_probe && n->batch_write.under_way;
     if (n->now >= disk_probe_deadline(n) && !raft_save_wanted(n->raft)) {
-        n->saving.is_probe = true;
-        raft_save_probe(n->raft);
+        n->batch_write.is_disk_probe = true;
+        raft_request_disk_probe(n->raft);
     }
 }
 
@@ -25,7 +25,7 @@ void disk_probe_turn(struct node *n)
  * reads, and so backups. */
 static bool lost_log_counts_as_stall(const struct node *n, const struct raft_view *view)
 {
-    return n->disk.is_lost && (view->state != RAFT_LEADER || !node_is_unwritable(n, n->now));
+    return n->disk.is_log_lost && (view->state != RAFT_LEADER || !node_is_unwritable(n, n->now));
 }
 
 /* Passes changes of the stall to the core. A leader ignores a stall of only a probe: if the disks
@@ -35,12 +35,12 @@ void disk_probe_report_stall(struct node *n)
 {
     const struct raft_view view = core_view(n);
 
-    bool is_harmless =
-        view.state == RAFT_LEADER && n->saving.is_probe && !raft_save_blocks_messages(n->raft);
+    bool is_harmless = view.state == RAFT_LEADER && n->batch_write.is_disk_probe &&
+                       !raft_save_blocks_messages(n->raft);
     bool stalled = (n->disk.is_stalled && !is_harmless) || lost_log_counts_as_stall(n, &view);
     if (stalled != view.disk_stalled) {
         contact_update_core_disks(n);
         core_step(n, &(struct raft_event){.type = RAFT_EV_DISK, .disk = {.stalled = stalled}});
-        handover_track_core(n);
+        handover_track_raft_transfer(n);
     }
 }

@@ -10,67 +10,67 @@
 
 enum { SHED_KEYS = 16384 }; /* keys freed in one turn, which takes a few milliseconds */
 
-bool node_has_keys(const struct node *n)
+bool node_keys_are_loaded(const struct node *n)
 {
     return !state_is_being_freed(n->state);
 }
 
 void snapshot_load_begin(struct node *n, const struct state_position *position)
 {
-    n->load.position = position;
-    n->load.due = n->now;
+    n->snapshot_load.position = position;
+    n->snapshot_load.next_step_at = n->now;
 }
 
 /* Frees a large state gradually. If another is still being freed, this one is freed at once: turns
  * free keys faster than snapshot pieces bring them, so it is still small. */
-void snapshot_load_discard(struct node *n, struct state *state)
+void snapshot_load_discard_state(struct node *n, struct state *state)
 {
-    if (n->load.unneeded || !state || state_free_some(state, SHED_KEYS)) {
+    if (n->snapshot_load.state_being_freed || !state || state_free_some(state, SHED_KEYS)) {
         state_free(state);
     } else {
-        n->load.unneeded = state;
+        n->snapshot_load.state_being_freed = state;
     }
 }
 
 static void close_reader(struct node *n)
 {
-    if (n->load.reader) {
-        n->snapshots_out.source.close(n->snapshots_out.source.arg, n->load.reader);
-        n->load.reader = NULL;
+    if (n->snapshot_load.reader) {
+        n->snapshots_out.source.close(n->snapshots_out.source.arg, n->snapshot_load.reader);
+        n->snapshot_load.reader = NULL;
     }
 }
 
-static void wait_for_source(struct node *n)
+static void schedule_source_retry(struct node *n)
 {
-    n->load.due = n->now + n->config.raft.heartbeat_ms;
+    n->snapshot_load.next_step_at = n->now + n->config.raft.heartbeat_ms;
 }
 
 /* Stops the process because the stored snapshot cannot be read back. The next start reads the same
  * rows, and says what to do if they are still damaged. */
-static void fail_load(struct node *n)
+static void stop_node_on_load_error(struct node *n)
 {
     char why[NODE_FATAL_SIZE];
 
     (void)snprintf(why, sizeof why,
                    "the snapshot as of entry %" PRIu64 " was written to disk, but cannot be read "
                    "back: check the disk, and start raftd again",
-                   n->load.position->at.index);
-    output_fail(n, -RD_ECORRUPT, why);
+                   n->snapshot_load.position->log_point.index);
+    output_fatal_error(n, -RD_ECORRUPT, why);
     snapshot_load_close(n);
 }
 
 static void open_reader(struct node *n)
 {
-    struct snapshot_load *l = &n->load;
+    struct snapshot_load *l = &n->snapshot_load;
     struct state_position found = {0};
 
     l->reader =
         n->snapshots_out.source.open(n->snapshots_out.source.arg, n->config.raft.id, &found);
-    raft_point_done(&found.at); /* the digest shows whether these are the right rows */
+    raft_point_done(&found.log_point); /* the digest shows whether these are the right rows */
     if (l->reader) {
         l->state = state_new();
     } else {
-        wait_for_source(n);
+        schedule_source_retry(n);
     }
 }
 
@@ -82,46 +82,47 @@ static int load_row(void *state, const void *key, size_t key_size, const void *v
 
 static void read_piece(struct node *n)
 {
-    struct snapshot_load *l = &n->load;
+    struct snapshot_load *l = &n->snapshot_load;
     const struct state_position *position = l->position;
     struct buf *piece = &n->scratch;
 
     piece->size = 0;
     const int more = n->snapshots_out.source.read(n->snapshots_out.source.arg, l->reader,
-                                                  n->config.piece_bytes_max, piece);
+                                                  n->config.snapshot_piece_bytes, piece);
     if (more == -RD_ENOT_READY) { /* the source has closed these rows: begin again */
         close_reader(n);
-        snapshot_load_discard(n, l->state);
+        snapshot_load_discard_state(n, l->state);
         l->state = NULL;
-        wait_for_source(n);
+        schedule_source_retry(n);
     } else if (more < 0 ||
                (piece->size > 0 && stream_each_row(piece->data, piece->size, load_row, l->state)) ||
-               (more == 0 && state_load_done(l->state, position->at.index, position->at.term,
-                                             position->revision, position->digest))) {
-        fail_load(n);
+               (more == 0 &&
+                state_finish_load(l->state, position->log_point.index, position->log_point.term,
+                                  position->revision, position->digest))) {
+        stop_node_on_load_error(n);
     } else if (more == 0) {
         close_reader(n);
         l->is_complete = true;
     } else if (piece->size == 0) {
-        l->due = UINT64_MAX;
+        l->next_step_at = UINT64_MAX;
     }
 }
 
 void snapshot_load_turn(struct node *n)
 {
-    struct snapshot_load *l = &n->load;
+    struct snapshot_load *l = &n->snapshot_load;
 
-    if (l->unneeded) {
-        struct state *unneeded = l->unneeded;
+    if (l->state_being_freed) {
+        struct state *unneeded = l->state_being_freed;
 
-        l->unneeded = NULL;
-        snapshot_load_discard(n, unneeded);
+        l->state_being_freed = NULL;
+        snapshot_load_discard_state(n, unneeded);
     }
-    if (!l->position || l->unneeded || !n->snapshots_out.source.open ||
-        (!l->reader && n->now < l->due)) {
+    if (!l->position || l->state_being_freed || !n->snapshots_out.source.open ||
+        (!l->reader && n->now < l->next_step_at)) {
         return;
     }
-    l->due = n->now;
+    l->next_step_at = n->now;
     if (!l->reader) {
         open_reader(n);
     } else if (state_free_some(n->state, SHED_KEYS)) {
@@ -129,31 +130,33 @@ void snapshot_load_turn(struct node *n)
     }
 }
 
-struct state *snapshot_load_take(struct node *n)
+struct state *snapshot_load_take_state(struct node *n)
 {
-    struct state *state = n->load.is_complete ? n->load.state : NULL;
+    struct state *state = n->snapshot_load.is_complete ? n->snapshot_load.state : NULL;
 
     if (state) {
-        n->load = (struct snapshot_load){.unneeded = n->load.unneeded};
+        n->snapshot_load =
+            (struct snapshot_load){.state_being_freed = n->snapshot_load.state_being_freed};
     }
     return state;
 }
 
 mono_ms snapshot_load_deadline(const struct node *n)
 {
-    return n->load.unneeded                                   ? n->now
-           : n->load.position && n->snapshots_out.source.open ? n->load.due
-                                                              : UINT64_MAX;
+    return n->snapshot_load.state_being_freed ? n->now
+           : n->snapshot_load.position && n->snapshots_out.source.open
+               ? n->snapshot_load.next_step_at
+               : UINT64_MAX;
 }
 
 void snapshot_load_close(struct node *n)
 {
     close_reader(n);
-    n->load.position = NULL;
+    n->snapshot_load.position = NULL;
 }
 
 void snapshot_load_free(struct node *n)
 {
-    state_free(n->load.state);
-    state_free(n->load.unneeded);
+    state_free(n->snapshot_load.state);
+    state_free(n->snapshot_load.state_being_freed);
 }

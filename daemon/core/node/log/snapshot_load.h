@@ -11,8 +11,8 @@ struct snapshot_load {
     struct state *state;                   /* the rows that were read so far */
     bool is_complete;
     /* time of the next step; UINT64_MAX while it waits for the disk, whose answer causes a turn */
-    mono_ms due;
-    struct state *unneeded; /* a state that is being freed */
+    mono_ms next_step_at;
+    struct state *state_being_freed; /* a state that is being freed */
 };
 
 void snapshot_load_begin(struct node *n,
@@ -21,9 +21,9 @@ void snapshot_load_begin(struct node *n,
 void snapshot_load_turn(struct node *n);
 /* Returns the loaded state, which the caller then owns, and ends the load. Returns NULL if the
  * state is not complete yet. */
-struct state *snapshot_load_take(struct node *n);
+struct state *snapshot_load_take_state(struct node *n);
 /* Frees a state, over the next turns if it is large. NULL is allowed. */
-void snapshot_load_discard(struct node *n, struct state *state);
+void snapshot_load_discard_state(struct node *n, struct state *state);
 mono_ms snapshot_load_deadline(const struct node *n);
 /* Abandons the load for good, because the source is about to be freed. */
 void snapshot_load_close(struct node *n);

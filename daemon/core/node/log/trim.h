@@ -7,23 +7,23 @@
 struct node;
 
 struct log_segment { /* consecutive applied entries */
-    raft_index last;
+    raft_index last_index;
     uint64_t entries, bytes;
 };
 
 struct trim {
     struct log_segment *segments; /* a ring, oldest first */
     uint32_t head, count, capacity;
-    uint64_t entries, bytes; /* the totals of all segments */
-    raft_index damaged;      /* see node_drop_damaged(); 0: none */
+    uint64_t entries, bytes;  /* the totals of all segments */
+    raft_index damaged_index; /* see node_report_damaged_entry(); 0: none */
 };
 
 /* Counts an applied entry toward the size of the log. */
-void trim_count(struct node *n, const struct raft_entry *e);
+void trim_count_applied_entry(struct node *n, const struct raft_entry *e);
 /* Stops counting the entries after `index`, because they were not applied. */
-void trim_forget_after(struct node *n, raft_index index);
+void trim_uncount_after(struct node *n, raft_index index);
 /* Resets the count of applied entries, because a snapshot has replaced the log. */
-void trim_forget(struct node *n);
+void trim_reset_counts(struct node *n);
 void trim_turn(struct node *n);
 void trim_free(struct node *n);
 

@@ -23,7 +23,7 @@ enum {
     DIAL_TIMEOUT_MAX_MS = 30000,
 };
 
-static const struct node_address *dial_state_find(const struct node *n, raft_id id)
+static const struct dial_state *dial_state_find(const struct node *n, raft_id id)
 {
     for (uint32_t i = 0; i < n->addresses.count; i++) {
         if (n->addresses.items[i].id == id) {
@@ -35,21 +35,21 @@ static const struct node_address *dial_state_find(const struct node *n, raft_id 
 
 /* Returns the dial state of this node, and creates it if needed. A new row replaces that of a
  * server that is no longer listed, so there is always space. */
-static struct node_address *dial_state_get(struct node *n, raft_id id)
+static struct dial_state *dial_state_get(struct node *n, raft_id id)
 {
-    const struct node_address *known = dial_state_find(n, id);
+    const struct dial_state *known = dial_state_find(n, id);
     uint32_t at = known ? (uint32_t)(known - n->addresses.items) : 0;
 
     if (known) {
         return &n->addresses.items[at];
     }
-    while (at < n->addresses.count && known_address(n, n->addresses.items[at].id)) {
+    while (at < n->addresses.count && known_listed_address(n, n->addresses.items[at].id)) {
         at++;
     }
     rd_assert(at < NODE_ADDRESSES_MAX);
     n->addresses.count += at == n->addresses.count;
     n->addresses.items[at] =
-        (struct node_address){.id = id, .since = n->now, .timeout_ms = DIAL_TIMEOUT_MIN_MS};
+        (struct dial_state){.id = id, .dialing_since = n->now, .timeout_ms = DIAL_TIMEOUT_MIN_MS};
     return &n->addresses.items[at];
 }
 
@@ -57,7 +57,7 @@ static struct node_address *dial_state_get(struct node *n, raft_id id)
 
 static const char *advertised_address(const struct node *n, raft_id id)
 {
-    const struct node_peer *peer = known_find(n, id);
+    const struct node_peer *peer = known_find_peer(n, id);
 
     if (id == n->config.raft.id) {
         return n->config.address;
@@ -67,9 +67,9 @@ static const char *advertised_address(const struct node *n, raft_id id)
 
 const char *address_reported_in(const struct peer_hello *hello, raft_id id)
 {
-    for (uint32_t i = 0; i < hello->found_count; i++) {
-        if (hello->found[i].id == id) {
-            return hello->found[i].address;
+    for (uint32_t i = 0; i < hello->moved_count; i++) {
+        if (hello->moved_members[i].id == id) {
+            return hello->moved_members[i].address;
         }
     }
     return "";
@@ -81,15 +81,15 @@ static const char *reported_address(const struct node *n, raft_id id)
     const char *reported = "";
 
     for (uint32_t i = 0; i < m->members_count && !reported[0]; i++) {
-        const struct node_peer *peer = known_find(n, m->members[i].id);
+        const struct node_peer *peer = known_find_peer(n, m->members[i].id);
         reported = peer ? address_reported_in(&peer->hello, id) : "";
     }
     return reported;
 }
 
-static const char *answered_address(const struct node *n, raft_id id)
+static const char *last_link_address(const struct node *n, raft_id id)
 {
-    const struct node_peer *peer = known_find(n, id);
+    const struct node_peer *peer = known_find_peer(n, id);
 
     return peer ? peer->link_address : "";
 }
@@ -97,37 +97,38 @@ static const char *answered_address(const struct node *n, raft_id id)
 typedef const char *place_address(const struct node *n, raft_id id);
 
 static place_address *const place_table[] = {
-    [NODE_PLACE_LISTED] = known_address,
+    [NODE_PLACE_LISTED] = known_listed_address,
     [NODE_PLACE_ADVERTISED] = advertised_address,
     [NODE_PLACE_REPORTED] = reported_address,
-    [NODE_PLACE_ANSWERED] = answered_address,
+    [NODE_PLACE_ANSWERED] = last_link_address,
 };
 
 const char *address_to_dial(const struct node *n, raft_id id, const char *listed)
 {
-    const struct node_address *w = dial_state_find(n, id);
-    const struct node_peer *peer = known_find(n, id);
+    const struct dial_state *w = dial_state_find(n, id);
+    const struct node_peer *peer = known_find_peer(n, id);
 
-    if (!w || w->place == NODE_PLACE_LISTED) {
+    if (!w || w->source == NODE_PLACE_LISTED) {
         return listed;
     }
-    const char *address = peer && peer->up ? peer->link_address : place_table[w->place](n, id);
+    const char *address =
+        peer && peer->is_link_up ? peer->link_address : place_table[w->source](n, id);
     return address[0] ? address : listed;
 }
 
-static void try_place(struct node *n, struct node_address *w, enum node_place place)
+static void switch_address_source(struct node *n, struct dial_state *w, enum address_source place)
 {
-    w->place = place;
-    w->since = n->now;
-    n->addresses.edits++;
+    w->source = place;
+    w->dialing_since = n->now;
+    n->addresses.edit_count++;
 }
 
 /* Returns the next source that gives a different address than the listed one, or else
  * NODE_PLACE_LISTED. */
-static enum node_place next_place(const struct node *n, const struct node_address *w)
+static enum address_source next_address_source(const struct node *n, const struct dial_state *w)
 {
-    const char *listed = known_address(n, w->id);
-    enum node_place place = w->place;
+    const char *listed = known_listed_address(n, w->id);
+    enum address_source place = w->source;
     const char *address;
 
     do {
@@ -141,51 +142,52 @@ static enum node_place next_place(const struct node *n, const struct node_addres
  * since our link went down. Otherwise it is down or cut off, and has not moved. */
 static bool may_have_moved(const struct node *n, raft_id id)
 {
-    const struct node_peer *peer = known_find(n, id);
+    const struct node_peer *peer = known_find_peer(n, id);
 
     return reported_address(n, id)[0] || (peer && (peer->last_hello_at >= peer->link_lost_at ||
-                                                   peer->heard > peer->link_lost_at));
+                                                   peer->last_heard_at > peer->link_lost_at));
 }
 
 /* Returns true if the member is being dialed at its most likely address: where it last answered, or
  * else its address in the membership. */
-static bool dials_likeliest_address(const struct node *n, const struct node_address *w)
+static bool dials_likeliest_address(const struct node *n, const struct dial_state *w)
 {
-    const struct node_peer *peer = known_find(n, w->id);
+    const struct node_peer *peer = known_find_peer(n, w->id);
 
     return peer && peer->link_address[0]
-               ? strcmp(peer->link_address, address_to_dial(n, w->id, known_address(n, w->id))) == 0
-               : w->place == NODE_PLACE_LISTED;
+               ? strcmp(peer->link_address,
+                        address_to_dial(n, w->id, known_listed_address(n, w->id))) == 0
+               : w->source == NODE_PLACE_LISTED;
 }
 
-static uint32_t dial_timeout(const struct node *n, const struct node_address *w)
+static uint32_t dial_timeout(const struct node *n, const struct dial_state *w)
 {
     return reported_address(n, w->id)[0] && w->timeout_ms > DIAL_TIMEOUT_REPORTED_MS
                ? DIAL_TIMEOUT_REPORTED_MS
                : w->timeout_ms;
 }
 
-void address_failed(struct node *n, raft_id id, bool is_unresolved)
+void address_on_dial_failed(struct node *n, raft_id id, bool is_unresolved)
 {
-    const struct node_peer *peer = known_find(n, id);
+    const struct node_peer *peer = known_find_peer(n, id);
 
-    if (!known_address(n, id) || (peer && peer->up)) {
+    if (!known_listed_address(n, id) || (peer && peer->is_link_up)) {
         return;
     }
-    struct node_address *w = dial_state_get(n, id);
+    struct dial_state *w = dial_state_get(n, id);
     bool likely = dials_likeliest_address(n, w);
     w->is_unresolved = is_unresolved;
-    if (n->now < w->since + (likely ? dial_timeout(n, w) : DIAL_TIMEOUT_MIN_MS) ||
+    if (n->now < w->dialing_since + (likely ? dial_timeout(n, w) : DIAL_TIMEOUT_MIN_MS) ||
         !may_have_moved(n, id)) {
         return;
     }
-    enum node_place next = next_place(n, w);
-    if (likely && next != w->place) {
+    enum address_source next = next_address_source(n, w);
+    if (likely && next != w->source) {
         w->timeout_ms =
             w->timeout_ms < DIAL_TIMEOUT_MAX_MS / 4 ? w->timeout_ms * 4 : DIAL_TIMEOUT_MAX_MS;
     }
-    if (next != w->place) {
-        try_place(n, w, next);
+    if (next != w->source) {
+        switch_address_source(n, w, next);
     }
 }
 
@@ -200,10 +202,10 @@ const char *node_quorum_advice(const struct node *n, const char *usual)
     }
     for (const struct raft_member *member = m->members; member < m->members + m->members_count;
          member++) {
-        const struct node_address *w = dial_state_find(n, member->id);
-        const struct node_peer *peer = known_find(n, member->id);
+        const struct dial_state *w = dial_state_find(n, member->id);
+        const struct node_peer *peer = known_find_peer(n, member->id);
 
-        if (member->role == RAFT_VOTER && w && w->is_unresolved && !(peer && peer->up)) {
+        if (member->role == RAFT_VOTER && w && w->is_unresolved && !(peer && peer->is_link_up)) {
             return "host names of voters cannot be resolved: repair the name server or /etc/hosts, "
                    "and start the voters that are down";
         }
@@ -214,18 +216,18 @@ const char *node_quorum_advice(const struct node *n, const char *usual)
 
 void address_peer_restarted(struct node *n, raft_id id)
 {
-    if (known_address(n, id)) {
-        struct node_address *w = dial_state_get(n, id);
+    if (known_listed_address(n, id)) {
+        struct dial_state *w = dial_state_get(n, id);
         w->timeout_ms = DIAL_TIMEOUT_MIN_MS;
-        try_place(n, w, NODE_PLACE_LISTED);
+        switch_address_source(n, w, NODE_PLACE_LISTED);
     }
 }
 
-void address_lost(struct node *n, raft_id id)
+void address_restart_dial_timeout(struct node *n, raft_id id)
 {
-    if (known_address(n, id)) {
-        struct node_address *w = dial_state_get(n, id);
-        w->since = n->now;
+    if (known_listed_address(n, id)) {
+        struct dial_state *w = dial_state_get(n, id);
+        w->dialing_since = n->now;
         w->timeout_ms = DIAL_TIMEOUT_MIN_MS;
     }
 }
@@ -236,19 +238,20 @@ void address_lost(struct node *n, raft_id id)
  * one, or else "". */
 static const char *unlisted_link_address(const struct node *n, const struct raft_member *member)
 {
-    const struct node_peer *peer = known_find(n, member->id);
+    const struct node_peer *peer = known_find_peer(n, member->id);
 
-    return peer && peer->up && strcmp(peer->link_address, member->address) != 0 ? peer->link_address
-                                                                                : "";
+    return peer && peer->is_link_up && strcmp(peer->link_address, member->address) != 0
+               ? peer->link_address
+               : "";
 }
 
 bool address_works(const struct node *n, const struct raft_member *member)
 {
-    const struct node_peer *peer = known_find(n, member->id);
+    const struct node_peer *peer = known_find_peer(n, member->id);
 
     return member->id == n->config.raft.id
                ? !reported_address(n, member->id)[0]
-               : peer && peer->up && strcmp(peer->link_address, member->address) == 0;
+               : peer && peer->is_link_up && strcmp(peer->link_address, member->address) == 0;
 }
 
 static bool is_host_name(const char *address)
@@ -259,7 +262,7 @@ static bool is_host_name(const char *address)
 /* Returns the address from the member's hello if it may replace the one in the membership, or else
  * "". A host name is never replaced by a numeric address, because the name is resolved again for
  * each connection, and is correct again once the name server is. */
-static const char *next_address(const struct node *n, const struct raft_member *member)
+static const char *proposed_new_address(const struct node *n, const struct raft_member *member)
 {
     const char *said = advertised_address(n, member->id);
     bool drops_name = is_host_name(member->address) && !is_host_name(said);
@@ -271,11 +274,12 @@ static void add_moved_members(const struct node *n, struct peer_hello *hello, bo
 {
     const struct raft_membership *m = raft_membership(n->raft);
 
-    for (uint32_t i = 0; i < m->members_count && hello->found_count < PEER_FOUND_MAX; i++) {
+    for (uint32_t i = 0; i < m->members_count && hello->moved_count < PEER_FOUND_MAX; i++) {
         const struct raft_member *member = &m->members[i];
         const char *address = unlisted_link_address(n, member);
-        if (address[0] && (strcmp(address, next_address(n, member)) == 0) == for_membership) {
-            struct peer_moved_member *found = &hello->found[hello->found_count++];
+        if (address[0] &&
+            (strcmp(address, proposed_new_address(n, member)) == 0) == for_membership) {
+            struct peer_moved_member *found = &hello->moved_members[hello->moved_count++];
             found->id = member->id;
             (void)snprintf(found->address, sizeof found->address, "%s", address);
         }
@@ -309,7 +313,7 @@ static uint32_t listed_address_crc(const struct raft_member *member)
     return crc32c(0, member->address, strlen(member->address));
 }
 
-static bool is_listed(const struct raft_membership *m, uint32_t crc)
+static bool is_address_crc_listed(const struct raft_membership *m, uint32_t crc)
 {
     for (uint32_t i = 0; i < m->members_count; i++) {
         if (listed_address_crc(&m->members[i]) == crc) {
@@ -321,11 +325,12 @@ static bool is_listed(const struct raft_membership *m, uint32_t crc)
 
 /* Returns true if our link to this member is up, and another member has got its old address. It may
  * then be at either address. */
-static bool stays_linked(const struct node *n, const struct node_address *w)
+static bool should_keep_current_link(const struct node *n, const struct dial_state *w)
 {
-    const struct node_peer *peer = known_find(n, w->id);
+    const struct node_peer *peer = known_find_peer(n, w->id);
 
-    return peer && peer->up && is_listed(raft_membership(n->raft), w->listed);
+    return peer && peer->is_link_up &&
+           is_address_crc_listed(raft_membership(n->raft), w->listed_address_crc);
 }
 
 /* Dials each member whose address in the membership has changed at the new address. */
@@ -333,18 +338,19 @@ static void dial_changed_addresses(struct node *n)
 {
     const struct raft_membership *m = raft_membership(n->raft);
 
-    for (uint32_t i = 0; i < m->members_count && m->index != n->addresses.index; i++) {
-        struct node_address *w = dial_state_get(n, m->members[i].id);
+    for (uint32_t i = 0; i < m->members_count && m->index != n->addresses.membership_index; i++) {
+        struct dial_state *w = dial_state_get(n, m->members[i].id);
         uint32_t crc = listed_address_crc(&m->members[i]);
-        if (w->listed && w->listed != crc) {
-            try_place(n, w, stays_linked(n, w) ? NODE_PLACE_ANSWERED : NODE_PLACE_LISTED);
+        if (w->listed_address_crc && w->listed_address_crc != crc) {
+            switch_address_source(
+                n, w, should_keep_current_link(n, w) ? NODE_PLACE_ANSWERED : NODE_PLACE_LISTED);
             w->timeout_ms = DIAL_TIMEOUT_MIN_MS;
             /* if that fails, try another one at once: the old address may still work */
-            w->since -= DIAL_TIMEOUT_MIN_MS;
+            w->dialing_since -= DIAL_TIMEOUT_MIN_MS;
         }
-        w->listed = crc;
+        w->listed_address_crc = crc;
     }
-    n->addresses.index = m->index;
+    n->addresses.membership_index = m->index;
 }
 
 /* Returns true if the member `by` reaches `member` at `address`, and not at the one in the
@@ -353,10 +359,10 @@ static void dial_changed_addresses(struct node *n)
 static bool reaches_at(const struct node *n, raft_id by, const struct raft_member *member,
                        const char *address)
 {
-    const struct node_peer *peer = known_find(n, by);
-    const char *found = by == n->config.raft.id ? unlisted_link_address(n, member)
-                        : peer && peer->up      ? address_reported_in(&peer->hello, member->id)
-                                                : "";
+    const struct node_peer *peer = known_find_peer(n, by);
+    const char *found = by == n->config.raft.id    ? unlisted_link_address(n, member)
+                        : peer && peer->is_link_up ? address_reported_in(&peer->hello, member->id)
+                                                   : "";
 
     return strcmp(found, address) == 0;
 }
@@ -365,7 +371,7 @@ static bool all_others_reach_at(const struct node *n, const struct raft_membersh
                                 const struct raft_member *member, const char *address)
 {
     for (uint32_t i = 0; i < m->members_count; i++) {
-        if (&m->members[i] != member && !membership_is_invitation(&m->members[i].store) &&
+        if (&m->members[i] != member && !membership_is_invitation(&m->members[i].store_id) &&
             !reaches_at(n, m->members[i].id, member, address)) {
             return false;
         }
@@ -373,12 +379,12 @@ static bool all_others_reach_at(const struct node *n, const struct raft_membersh
     return true;
 }
 
-static bool is_single(const struct raft_membership *m)
+static bool has_single_node(const struct raft_membership *m)
 {
     uint32_t nodes = 0;
 
     for (uint32_t i = 0; i < m->members_count; i++) {
-        nodes += !membership_is_invitation(&m->members[i].store);
+        nodes += !membership_is_invitation(&m->members[i].store_id);
     }
     return nodes == 1;
 }
@@ -389,9 +395,9 @@ static bool is_single(const struct raft_membership *m)
 static bool has_moved(const struct node *n, const struct raft_membership *m,
                       const struct raft_member *member, const char *address)
 {
-    return address[0] && !membership_is_invitation(&member->store) &&
-           (is_single(m) ? m->index <= n->view_at_start.last
-                         : all_others_reach_at(n, m, member, address));
+    return address[0] && !membership_is_invitation(&member->store_id) &&
+           (has_single_node(m) ? m->index <= n->view_at_start.last_index
+                               : all_others_reach_at(n, m, member, address));
 }
 
 void address_turn(struct node *n)
@@ -399,11 +405,11 @@ void address_turn(struct node *n)
     const struct raft_membership *m = raft_membership(n->raft);
 
     dial_changed_addresses(n);
-    if (!core_may_change(n)) {
+    if (!core_may_change_members(n)) {
         return;
     }
     for (uint32_t i = 0; i < m->members_count; i++) {
-        const char *address = next_address(n, &m->members[i]);
+        const char *address = proposed_new_address(n, &m->members[i]);
         if (has_moved(n, m, &m->members[i], address)) {
             struct raft_change c = {.kind = RAFT_CHANGE_ADDRESS, .id = m->members[i].id};
             memcpy(c.address, address, sizeof c.address);
@@ -430,10 +436,10 @@ const struct raft_member *address_owner(const struct node *n, const struct peer_
 
 /* Explains an address conflict. If the owner does not answer, its host was probably rebuilt, and
  * the new node has another id. */
-void address_taken_text(const struct node *n, const struct raft_member *owner, raft_id id,
-                        char why[PEER_WHY_SIZE])
+void address_explain_conflict(const struct node *n, const struct raft_member *owner, raft_id id,
+                              char why[PEER_WHY_SIZE])
 {
-    if (membership_is_invitation(&owner->store)) {
+    if (membership_is_invitation(&owner->store_id)) {
         (void)snprintf(why, PEER_WHY_SIZE,
                        "node %" PRIu32
                        " is invited at %.138s; to withdraw that, first run: raftctl "

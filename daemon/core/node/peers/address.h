@@ -9,7 +9,7 @@ struct node;
 
 enum { NODE_ADDRESSES_MAX = RAFT_MEMBERS_MAX + RAFT_VOTERS_MAX };
 
-enum node_place {
+enum address_source {
     NODE_PLACE_LISTED,     /* in the membership, or else in the configuration */
     NODE_PLACE_ADVERTISED, /* in the member's own hello */
     NODE_PLACE_REPORTED,   /* in another member's hello, which reaches it there */
@@ -17,20 +17,20 @@ enum node_place {
     NODE_PLACES
 };
 
-struct node_address { /* which address is dialed for one member or founder */
+struct dial_state { /* which address is dialed for one member or founder */
     raft_id id;
-    enum node_place place; /* the source of the address that is dialed */
-    mono_ms since;         /* when dialing there began, or the link was lost */
-    uint32_t timeout_ms;   /* without a link for this time, the next address is tried */
-    uint32_t listed;       /* CRC32C of the address in the membership; 0: not known */
-    bool is_unresolved;    /* the last failed dial could not resolve its name */
+    enum address_source source;  /* the source of the address that is dialed */
+    mono_ms dialing_since;       /* when dialing there began, or the link was lost */
+    uint32_t timeout_ms;         /* without a link for this time, the next address is tried */
+    uint32_t listed_address_crc; /* CRC32C of the address in the membership; 0: not known */
+    bool is_unresolved;          /* the last failed dial could not resolve its name */
 };
 
 struct dial_table {
-    struct node_address items[NODE_ADDRESSES_MAX];
+    struct dial_state items[NODE_ADDRESSES_MAX];
     uint32_t count;
-    raft_index index; /* of the membership that was compared last */
-    uint64_t edits;   /* changes when another address is dialed */
+    raft_index membership_index; /* of the membership that was compared last */
+    uint64_t edit_count;         /* changes when another address is dialed */
 };
 
 /* Returns the address at which to dial the member now. `listed` is its address in the membership or
@@ -41,9 +41,9 @@ const char *address_to_dial(const struct node *n, raft_id id, const char *listed
 void address_peer_restarted(struct node *n, raft_id id);
 /* Records a failed connection to the member, and switches to its next possible address after a
  * timeout. */
-void address_failed(struct node *n, raft_id id, bool is_unresolved);
+void address_on_dial_failed(struct node *n, raft_id id, bool is_unresolved);
 /* Restarts the timeout for the member's current address, because our link to it went down. */
-void address_lost(struct node *n, raft_id id);
+void address_restart_dial_timeout(struct node *n, raft_id id);
 /* Returns the address at which the sender of this hello reaches the member `id`, or "" if the hello
  * names none. */
 const char *address_reported_in(const struct peer_hello *hello, raft_id id);
@@ -62,7 +62,7 @@ void address_turn(struct node *n);
 const struct raft_member *address_owner(const struct node *n, const struct peer_change *change);
 /* Writes into `why` that node `id` cannot have the address of the member `owner`, and what to
  * do. */
-void address_taken_text(const struct node *n, const struct raft_member *owner, raft_id id,
-                        char why[PEER_WHY_SIZE]);
+void address_explain_conflict(const struct node *n, const struct raft_member *owner, raft_id id,
+                              char why[PEER_WHY_SIZE]);
 
 #endif

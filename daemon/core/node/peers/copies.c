@@ -22,11 +22,11 @@ static uint32_t address_crc(const struct peer_hello *hello)
 }
 
 /* Returns the position of the member's row, or c->count if it has none. */
-static uint32_t row_of(const struct copies *c, raft_id id)
+static uint32_t find_original_index(const struct copy_detection *c, raft_id id)
 {
     uint32_t at = 0;
 
-    while (at < c->count && c->rows[at].id != id) {
+    while (at < c->count && c->originals[at].id != id) {
         at++;
     }
     return at;
@@ -34,64 +34,66 @@ static uint32_t row_of(const struct copies *c, raft_id id)
 
 /* Returns the position of a row whose node is not a member. A full table has such a row, because it
  * is longer than a membership. */
-static uint32_t unlisted_row(const struct node *n)
+static uint32_t find_non_member_row(const struct node *n)
 {
     uint32_t at = 0;
 
-    while (membership_find(raft_membership(n->raft), n->copies.rows[at].id)) {
+    while (membership_find(raft_membership(n->raft), n->copy_detection.originals[at].id)) {
         at++;
     }
     return at;
 }
 
-void copies_link_up(struct node *n, const struct peer_hello *hello)
+void copies_record_original(struct node *n, const struct peer_hello *hello)
 {
-    struct copies *c = &n->copies;
-    uint32_t at = row_of(c, hello->id);
+    struct copy_detection *c = &n->copy_detection;
+    uint32_t at = find_original_index(c, hello->id);
 
-    at = at < NODE_ADDRESSES_MAX ? at : unlisted_row(n);
-    c->edits += at == c->count || c->rows[at].process != hello->process;
+    at = at < NODE_ADDRESSES_MAX ? at : find_non_member_row(n);
+    c->edit_count += at == c->count || c->originals[at].process_nonce != hello->process;
     c->count += at == c->count;
-    c->rows[at] = (struct original_process){hello->id, hello->store, hello->incarnation,
-                                            hello->process, address_crc(hello)};
+    c->originals[at] = (struct original_process){hello->id, hello->store, hello->incarnation,
+                                                 hello->process, address_crc(hello)};
 }
 
 /* Returns the member that has the sender's id and data directory, or NULL. */
-static const struct raft_member *member_of(const struct node *n, const struct peer_hello *hello)
+static const struct raft_member *find_sender_member(const struct node *n,
+                                                    const struct peer_hello *hello)
 {
     const struct raft_member *member = membership_find(raft_membership(n->raft), hello->id);
 
-    return member && uuid_equal(&member->store, &hello->store) ? member : NULL;
+    return member && uuid_equal(&member->store_id, &hello->store) ? member : NULL;
 }
 
 /* Returns the other process with the same data directory whose place the sender would take, or
  * NULL. Also returns NULL if the sender has a later membership than ours, which may have given it
  * that place, and which only the sender may be able to bring us. */
-static const struct original_process *displaced_by(const struct node *n,
-                                                   const struct peer_hello *hello)
+static const struct original_process *find_displaced_original(const struct node *n,
+                                                              const struct peer_hello *hello)
 {
-    const uint32_t at = row_of(&n->copies, hello->id);
-    const struct original_process *o = at < n->copies.count ? &n->copies.rows[at] : NULL;
+    const uint32_t at = find_original_index(&n->copy_detection, hello->id);
+    const struct original_process *o =
+        at < n->copy_detection.count ? &n->copy_detection.originals[at] : NULL;
 
-    if (!o || o->process == hello->process || !uuid_equal(&o->store, &hello->store)) {
+    if (!o || o->process_nonce == hello->process || !uuid_equal(&o->store, &hello->store)) {
         return NULL;
     }
     const bool is_ahead = hello->membership_index > raft_membership(n->raft)->index;
-    return member_of(n, hello) && !is_ahead ? o : NULL;
+    return find_sender_member(n, hello) && !is_ahead ? o : NULL;
 }
 
-static bool claims_move(const struct node *n, const struct original_process *o,
-                        const struct peer_hello *hello)
+static bool claims_new_address(const struct node *n, const struct original_process *o,
+                               const struct peer_hello *hello)
 {
     return address_crc(hello) != o->address_crc &&
-           strcmp(hello->address, known_address(n, hello->id)) != 0;
+           strcmp(hello->address, known_listed_address(n, hello->id)) != 0;
 }
 
-static bool has_missed_a_start(const struct node *n, const struct peer_hello *hello)
+static bool has_stale_incarnation(const struct node *n, const struct peer_hello *hello)
 {
-    const struct original_process *o = displaced_by(n, hello);
+    const struct original_process *o = find_displaced_original(n, hello);
 
-    return o && claims_move(n, o, hello) && hello->incarnation <= o->incarnation;
+    return o && claims_new_address(n, o, hello) && hello->incarnation <= o->incarnation;
 }
 
 static bool dials_listed_address(const struct node *n, raft_id id, const char *listed)
@@ -110,16 +112,16 @@ static bool is_at_listed_address(const struct node *n, const char *listed,
                   listed) == 0;
 }
 
-int node_copy_check(const struct node *n, const struct peer_hello *hello, const char *reached,
-                    struct peer_refusal *refusal)
+int node_check_copied_store(const struct node *n, const struct peer_hello *hello,
+                            const char *reached, struct peer_refusal *refusal)
 {
-    const struct raft_member *member = member_of(n, hello);
+    const struct raft_member *member = find_sender_member(n, hello);
 
-    if (!member || !(hello->is_copy || has_missed_a_start(n, hello)) ||
+    if (!member || !(hello->is_copy || has_stale_incarnation(n, hello)) ||
         is_at_listed_address(n, member->address, hello, reached)) {
         return 0;
     }
-    *refusal = (struct peer_refusal){.code = -RD_EINVALID, .is_copy = true};
+    *refusal = (struct peer_refusal){.code = -RD_EINVALID, .is_copied_store = true};
     (void)snprintf(refusal->why, sizeof refusal->why,
                    "node %" PRIu32 " at %.80s has run from another copy of this data directory; "
                    "stop this process. To move the node, stop it and copy its data again",
@@ -131,29 +133,30 @@ static bool is_only_voter(const struct raft_membership *m, raft_id id)
 {
     const struct raft_member *member = membership_find(m, id);
 
-    return member && member->role == RAFT_VOTER && membership_voters(m) == 1;
+    return member && member->role == RAFT_VOTER && membership_voter_count(m) == 1;
 }
 
 /* Holds back a possible copy until our link has reached it. A copy of the only voter needs no
  * answer to lead, so it could give the learners a term that its original lacks. Any other copy has
  * to name an address of its own to get answers. */
-bool copies_awaits_link(const struct node *n, raft_id id)
+bool copies_is_peer_unverified(const struct node *n, raft_id id)
 {
     const struct peer_hello *hello = node_peer_hello(n, id);
-    const struct original_process *o = hello ? displaced_by(n, hello) : NULL;
+    const struct original_process *o = hello ? find_displaced_original(n, hello) : NULL;
 
-    return o && (is_only_voter(raft_membership(n->raft), id) || claims_move(n, o, hello));
+    return o && (is_only_voter(raft_membership(n->raft), id) || claims_new_address(n, o, hello));
 }
 
 /* Restarts the wait before a possible copy's address is tried, because the original may still be at
  * the listed one: the kernel accepts connections even for a frozen process. */
-void node_peer_mute(struct node *n, raft_id peer)
+void node_on_dial_unanswered(struct node *n, raft_id peer)
 {
     const struct peer_hello *hello = node_peer_hello(n, peer);
-    const struct original_process *o = hello ? displaced_by(n, hello) : NULL;
+    const struct original_process *o = hello ? find_displaced_original(n, hello) : NULL;
 
-    if (o && claims_move(n, o, hello) && dials_listed_address(n, peer, known_address(n, peer))) {
-        address_lost(n, peer);
+    if (o && claims_new_address(n, o, hello) &&
+        dials_listed_address(n, peer, known_listed_address(n, peer))) {
+        address_restart_dial_timeout(n, peer);
     }
 }
 
@@ -161,39 +164,42 @@ void node_peer_mute(struct node *n, raft_id peer)
 
 /* Returns true if this node was refused as a copy under the current membership. `raftctl recover`
  * clears that, because it writes a new membership. */
-bool copies_is_copy(const struct node *n)
+bool copies_self_is_copy(const struct node *n)
 {
-    return n->copies.refused_at != 0 && n->copies.refused_at == raft_membership(n->raft)->index;
+    return n->copy_detection.refused_at_index != 0 &&
+           n->copy_detection.refused_at_index == raft_membership(n->raft)->index;
 }
 
-static void set_refused_at(struct copies *c, raft_index index)
+static void set_refused_at_index(struct copy_detection *c, raft_index index)
 {
-    c->edits += c->refused_at != index;
-    c->refused_at = index;
+    c->edit_count += c->refused_at_index != index;
+    c->refused_at_index = index;
 }
 
 /* Records the refusal, unless this process was just confirmed as the original. A member whose link
  * has reached the copy refuses the original in the same way. */
-void copies_refused(struct node *n)
+void copies_record_own_refusal(struct node *n)
 {
-    if (n->now >= n->copies.confirmed_until) {
-        set_refused_at(&n->copies, raft_membership(n->raft)->index);
+    if (n->now >= n->copy_detection.known_original_until) {
+        set_refused_at_index(&n->copy_detection, raft_membership(n->raft)->index);
     }
 }
 
 /* Confirms this process as the original. The message came over the sender's link, and the sender's
  * hello would say if that link used a different address than ours. */
-void copies_heard(struct node *n, raft_id from)
+void copies_confirm_self_original(struct node *n, raft_id from)
 {
     const struct peer_hello *hello = node_peer_hello(n, from);
 
-    if (hello && known_lists_us(n, hello) && !address_reported_in(hello, n->config.raft.id)[0]) {
-        n->copies.confirmed_until = n->now + n->config.raft.election_timeout_ms;
-        set_refused_at(&n->copies, 0);
+    if (hello && known_hello_lists_us(n, hello) &&
+        !address_reported_in(hello, n->config.raft.id)[0]) {
+        n->copy_detection.known_original_until = n->now + n->config.raft.election_timeout_ms;
+        set_refused_at_index(&n->copy_detection, 0);
     }
 }
 
-/* ---- Encoding: refused_at, the row count, the rows, and a checksum that covers format and store
+/* ---- Encoding: refused_at_index, the row count, the rows, and a checksum that covers format and
+ * store
  * ---- */
 
 enum { FORMAT = 1, ROW_BYTES = 4 + sizeof(struct uuid) + 8 + 8 + 4 };
@@ -202,50 +208,50 @@ static_assert(8 + 1 + NODE_ADDRESSES_MAX * ROW_BYTES + 4 <= NODE_COPIES_BYTES_MA
 
 static uint32_t checksum(const struct node *n, const void *data, size_t size)
 {
-    return crc32c(crc32c(FORMAT, &n->config.raft.store, sizeof(struct uuid)), data, size);
+    return crc32c(crc32c(FORMAT, &n->config.raft.store_id, sizeof(struct uuid)), data, size);
 }
 
-uint64_t node_copies_edits(const struct node *n)
+uint64_t node_copy_facts_edit_count(const struct node *n)
 {
-    return n->copies.edits;
+    return n->copy_detection.edit_count;
 }
 
-void node_save_copies(const struct node *n, struct buf *out)
+void node_save_copy_facts(const struct node *n, struct buf *out)
 {
-    const struct copies *c = &n->copies;
+    const struct copy_detection *c = &n->copy_detection;
     const size_t start = out->size;
 
-    buf_put_u64(out, c->refused_at);
+    buf_put_u64(out, c->refused_at_index);
     buf_put_u8(out, (uint8_t)c->count);
-    for (const struct original_process *o = c->rows; o < c->rows + c->count; o++) {
+    for (const struct original_process *o = c->originals; o < c->originals + c->count; o++) {
         buf_put_u32(out, o->id);
         buf_put(out, o->store.bytes, sizeof o->store.bytes);
         buf_put_u64(out, o->incarnation);
-        buf_put_u64(out, o->process);
+        buf_put_u64(out, o->process_nonce);
         buf_put_u32(out, o->address_crc);
     }
     buf_put_u32(out, checksum(n, out->data + start, out->size - start));
 }
 
-bool node_restore_copies(struct node *n, const void *data, size_t size)
+bool node_restore_copy_facts(struct node *n, const void *data, size_t size)
 {
     struct cursor c = cursor_over(data, size);
-    struct copies read = {.refused_at = cursor_u64(&c)};
+    struct copy_detection read = {.refused_at_index = cursor_u64(&c)};
     const uint32_t count = cursor_u8(&c);
 
     for (uint32_t i = 0; i < count && i < NODE_ADDRESSES_MAX; i++) {
-        struct original_process *o = &read.rows[read.count];
+        struct original_process *o = &read.originals[read.count];
 
         o->id = cursor_u32(&c);
         cursor_copy(&c, &o->store, sizeof o->store);
         o->incarnation = cursor_u64(&c);
-        o->process = cursor_u64(&c);
+        o->process_nonce = cursor_u64(&c);
         o->address_crc = cursor_u32(&c);
-        read.count += row_of(&read, o->id) == read.count;
+        read.count += find_original_index(&read, o->id) == read.count;
     }
     const uint32_t expected = checksum(n, data, size - c.left);
-    const bool is_whole = read.count == count && cursor_u32(&c) == expected && !c.bad;
+    const bool is_whole = read.count == count && cursor_u32(&c) == expected && !c.has_overrun;
     /* the edit makes the caller overwrite the bad bytes */
-    n->copies = is_whole ? read : (struct copies){.edits = 1};
+    n->copy_detection = is_whole ? read : (struct copy_detection){.edit_count = 1};
     return is_whole;
 }

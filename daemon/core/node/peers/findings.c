@@ -11,7 +11,7 @@
 void findings_free(struct node *n)
 {
     mem_free(n->findings.items);
-    start_times_done(&n->findings.start_times);
+    start_times_done(&n->findings.problem_start_times);
     services_done(&n->findings.services);
 }
 
@@ -27,10 +27,11 @@ struct service_table *node_edit_services(struct node *n)
 
 struct start_times *node_problem_start_times(struct node *n)
 {
-    return &n->findings.start_times;
+    return &n->findings.problem_start_times;
 }
 
-static struct peer_finding *find(const struct node *n, raft_id member, enum problem_code code)
+static struct peer_finding *find_finding(const struct node *n, raft_id member,
+                                         enum problem_code code)
 {
     FINDING_EACH(f, n)
     {
@@ -41,7 +42,7 @@ static struct peer_finding *find(const struct node *n, raft_id member, enum prob
     return NULL;
 }
 
-static bool is_before(const struct peer_finding *a, const struct peer_finding *b)
+static bool sorts_before(const struct peer_finding *a, const struct peer_finding *b)
 {
     return a->member != b->member ? a->member < b->member : a->code < b->code;
 }
@@ -51,12 +52,12 @@ static bool is_before(const struct peer_finding *a, const struct peer_finding *b
 static void insert_finding(struct node *n, const struct peer_finding *finding)
 {
     struct findings *all = &n->findings;
-    struct peer_finding *place = find(n, finding->member, finding->code);
+    struct peer_finding *place = find_finding(n, finding->member, finding->code);
 
     if (!place) {
         all->items = mem_grow(all->items, all->count, &all->capacity, sizeof *all->items);
         place = &all->items[all->count++];
-        for (; place > all->items && is_before(finding, place - 1); place--) {
+        for (; place > all->items && sorts_before(finding, place - 1); place--) {
             *place = place[-1];
         }
     }
@@ -65,13 +66,13 @@ static void insert_finding(struct node *n, const struct peer_finding *finding)
 
 void node_set_finding_on(struct node *n, raft_id member, enum problem_code code, const char *detail)
 {
-    struct peer_finding *old = find(n, member, code);
-    struct peer_finding finding = {.code = code, .member = member, .by = n->config.raft.id};
+    struct peer_finding *old = find_finding(n, member, code);
+    struct peer_finding finding = {.code = code, .member = member, .found_by = n->config.raft.id};
 
-    n->findings.has_news |= !old != !detail;
+    n->findings.has_unreported_change |= !old != !detail;
     if (detail) {
         (void)snprintf(finding.detail, sizeof finding.detail, "%s", detail);
-        finding.detail[utf8_cut(detail, sizeof finding.detail - 1)] = 0;
+        finding.detail[utf8_truncated_size(detail, sizeof finding.detail - 1)] = 0;
         insert_finding(n, &finding);
     } else if (old) {
         memmove(old, old + 1,
@@ -88,15 +89,15 @@ void node_set_finding(struct node *n, enum problem_code code, const char *detail
  * while the finder leads. */
 static bool is_valid_finding(const struct node *n, const struct peer_finding *f)
 {
-    return f->member == n->config.raft.id && f->by == f->member
+    return f->member == n->config.raft.id && f->found_by == f->member
                ? true
                : membership_find(raft_membership(n->raft), f->member) &&
-                     (f->by == f->member || f->by == core_view(n).leader);
+                     (f->found_by == f->member || f->found_by == core_view(n).leader);
 }
 
 bool node_has_finding(const struct node *n, raft_id member, enum problem_code code)
 {
-    const struct peer_finding *f = find(n, member, code);
+    const struct peer_finding *f = find_finding(n, member, code);
 
     return f && is_valid_finding(n, f);
 }
@@ -113,11 +114,11 @@ const struct peer_finding *node_next_finding(const struct node *n, uint32_t *at)
     return NULL;
 }
 
-bool findings_take_news(struct node *n)
+bool findings_take_changed_flag(struct node *n)
 {
-    const bool has_news = n->findings.has_news;
+    const bool has_news = n->findings.has_unreported_change;
 
-    n->findings.has_news = false;
+    n->findings.has_unreported_change = false;
     return has_news;
 }
 
@@ -128,8 +129,8 @@ struct peer_problems findings_to_report(const struct node *n)
     const raft_id self = n->config.raft.id;
     const bool leads = core_view(n).state == RAFT_LEADER;
     const bool sends_services =
-        leads ||
-        services_may_be_inherited(&n->findings.services, core_view(n).term, (service_time)n->now);
+        leads || services_may_help_new_leader(&n->findings.services, core_view(n).term,
+                                              (service_time)n->now);
     struct peer_finding list[PEER_FINDINGS_MAX];
     uint32_t count = 0;
 
@@ -137,15 +138,15 @@ struct peer_problems findings_to_report(const struct node *n)
         FINDING_EACH(f, n)
         {
             if ((int)problem_table[f->code].severity == severity && count < PEER_FINDINGS_MAX &&
-                is_valid_finding(n, f) && (leads || (f->member == self && f->by == self))) {
+                is_valid_finding(n, f) && (leads || (f->member == self && f->found_by == self))) {
                 list[count++] = *f;
             }
         }
     }
     return (struct peer_problems){
         count ? blob_copy(list, count * sizeof *list) : NULL,
-        start_times_send(&n->findings.start_times, n->now),
-        sends_services ? services_send(&n->findings.services, (service_time)n->now) : NULL};
+        start_times_export_blob(&n->findings.problem_start_times, n->now),
+        sends_services ? services_export_blob(&n->findings.services, (service_time)n->now) : NULL};
 }
 
 /* Returns true if a message from `from` replaces this finding. What a node has found on itself is
@@ -155,7 +156,8 @@ static bool is_replaced_by(const struct node *n, const struct peer_finding *f, r
 {
     const raft_id self = n->config.raft.id;
 
-    return is_report ? f->member != self || f->by != self : f->member == from && f->by == from;
+    return is_report ? f->member != self || f->found_by != self
+                     : f->member == from && f->found_by == from;
 }
 
 void findings_merge(struct node *n, raft_id from, const struct peer_problems *reported,
@@ -179,12 +181,13 @@ void findings_merge(struct node *n, raft_id from, const struct peer_problems *re
         }
     }
     if (is_report || core_view(n).state == RAFT_LEADER) {
-        start_times_merge(&n->findings.start_times, reported->start_times, n->now, is_report);
+        start_times_merge(&n->findings.problem_start_times, reported->start_times, n->now,
+                          is_report);
     }
     if (is_report) {
-        services_adopt(&n->findings.services, reported->services, (service_time)n->now);
+        services_adopt_from_leader(&n->findings.services, reported->services, (service_time)n->now);
     } else if (core_view(n).state == RAFT_LEADER) {
-        services_inherit(&n->findings.services, reported->services, core_view(n).term,
-                         (service_time)n->now);
+        services_adopt_from_follower(&n->findings.services, reported->services, core_view(n).term,
+                                     (service_time)n->now);
     }
 }

@@ -13,8 +13,9 @@ struct node;
 struct findings {
     struct peer_finding *items;
     uint32_t count, capacity;
-    bool has_news; /* this node's own findings have changed since it last reported them */
-    struct start_times start_times;
+    bool
+        has_unreported_change; /* this node's own findings have changed since it last reported them */
+    struct start_times problem_start_times;
     struct service_table services;
 };
 
@@ -27,6 +28,6 @@ struct peer_problems findings_to_report(const struct node *n);
 void findings_merge(struct node *n, raft_id from, const struct peer_problems *reported,
                     bool is_report);
 /* Returns true if this node's own findings have changed since the last call. */
-bool findings_take_news(struct node *n);
+bool findings_take_changed_flag(struct node *n);
 
 #endif

@@ -8,10 +8,10 @@
 struct node;
 
 struct formation {
-    struct uuid cluster;                     /* the id if this node founds a cluster */
-    char member_list[PEER_MEMBER_LIST_SIZE]; /* the `member` lines, in the form that hellos use */
-    uint64_t token; /* the request of the client that waits for `bootstrap`; 0: none */
-    mono_ms deadline;
+    struct uuid new_cluster_id;               /* the id if this node founds a cluster */
+    char founder_list[PEER_MEMBER_LIST_SIZE]; /* the `member` lines, in the form that hellos use */
+    uint64_t bootstrap_token; /* the request of the client that waits for `bootstrap`; 0: none */
+    mono_ms bootstrap_deadline;
 };
 
 /* Prepares the founding of a cluster. `fresh_cluster` is the random id that the cluster would
@@ -24,6 +24,6 @@ mono_ms formation_deadline(const struct node *n);
 /* Writes why this node is in no cluster, and what to do: a node refused it, it waits for a node, or
  * nothing is configured. Returns the host of a member that keeps dialing it, if that is the reason,
  * or else NULL. */
-const char *formation_reason(const struct node *n, char *text, size_t size);
+const char *formation_no_cluster_reason(const struct node *n, char *text, size_t size);
 
 #endif

@@ -8,7 +8,7 @@ const char node_behind_text[] =
 const char node_cut_off_text[] = "this node hears the leader, but cannot connect to it: check the "
                                  "firewall there, and ask another member";
 
-void lag_record(struct node *n, const struct raft_msg *m)
+void lag_record_leader_position(struct node *n, const struct raft_msg *m)
 {
     struct lag *l = &n->lag;
 
@@ -21,17 +21,19 @@ void lag_record(struct node *n, const struct raft_msg *m)
     }
     if (m->term != l->term) { /* the last entries of the earlier leader may be lost */
         l->term = m->term;
-        l->heard = (struct lag_position){m->commit, m->hint};
-        l->awaited = l->is_long ? l->heard : (struct lag_position){0};
+        l->latest_position = (struct lag_position){m->commit, m->hint};
+        l->awaited_position = l->is_behind ? l->latest_position : (struct lag_position){0};
     }
-    l->heard.commit = max_u64(l->heard.commit, m->commit);
-    l->heard.saved = max_u64(l->heard.saved, m->hint);
+    l->latest_position.commit = max_u64(l->latest_position.commit, m->commit);
+    l->latest_position.leader_durable_index =
+        max_u64(l->latest_position.leader_durable_index, m->hint);
 }
 
-static bool has_reached(const struct node *n, const struct raft_view *view,
-                        struct lag_position position)
+static bool has_reached_position(const struct node *n, const struct raft_view *view,
+                                 struct lag_position position)
 {
-    return state_index(n->state) >= position.commit && view->last >= position.saved;
+    return state_applied_index(n->state) >= position.commit &&
+           view->last_index >= position.leader_durable_index;
 }
 
 /* Updates whether this follower is behind or cut off. A node that reaches each of the leader's
@@ -40,7 +42,7 @@ static bool has_reached(const struct node *n, const struct raft_view *view,
 void lag_turn(struct node *n)
 {
     struct lag *l = &n->lag;
-    mono_ms due = l->since + raft_lag_limit(n->config.raft.election_timeout_ms);
+    mono_ms due = l->awaited_since + raft_lag_limit(n->config.raft.election_timeout_ms);
     const struct raft_view view = core_view(n);
 
     if (!self_known_leader(n, n->now) || !self_member(n) || self_reaches_leader(n, &view)) {
@@ -50,12 +52,13 @@ void lag_turn(struct node *n)
     }
     if (view.state == RAFT_LEADER) {
         *l = (struct lag){0};
-    } else if (has_reached(n, &view, l->awaited)) {
-        l->is_long = l->is_long && n->now >= due && !has_reached(n, &view, l->heard);
-        l->awaited = l->heard;
-        l->since = n->now;
+    } else if (has_reached_position(n, &view, l->awaited_position)) {
+        l->is_behind =
+            l->is_behind && n->now >= due && !has_reached_position(n, &view, l->latest_position);
+        l->awaited_position = l->latest_position;
+        l->awaited_since = n->now;
     } else if (view.leader_contact >= due) {
-        l->is_long = true;
+        l->is_behind = true;
     }
 }
 
@@ -70,7 +73,7 @@ bool node_is_cut_off(const struct node *n, mono_ms now)
 
 bool node_is_behind(const struct node *n, mono_ms now)
 {
-    if (!n->lag.is_long) {
+    if (!n->lag.is_behind) {
         return false;
     }
     const struct raft_view view = core_view(n);

@@ -13,22 +13,24 @@ struct node;
  * leader's log counts too. */
 struct lag_position {
     raft_index commit; /* the follower has to apply up to here */
-    raft_index saved;  /* durable on the leader; the follower has to receive up to here */
+    raft_index
+        leader_durable_index; /* durable on the leader; the follower has to receive up to here */
 };
 
 struct lag {
     raft_term term;
-    struct lag_position heard;   /* the highest position that this term's leader has reported */
-    struct lag_position awaited; /* `heard` at the time `since` */
-    mono_ms since;
-    bool is_long;
+    struct lag_position
+        latest_position; /* the highest position that this term's leader has reported */
+    struct lag_position awaited_position; /* `latest_position` at the time `awaited_since` */
+    mono_ms awaited_since;
+    bool is_behind;
     /* since when this node hears a leader without having a link to it; otherwise 0 */
     mono_ms unlinked_since;
 };
 
 /* Records the leader's position from its message `m`. Call it after the core has handled the
  * message. */
-void lag_record(struct node *n, const struct raft_msg *m);
+void lag_record_leader_position(struct node *n, const struct raft_msg *m);
 void lag_turn(struct node *n);
 
 #endif

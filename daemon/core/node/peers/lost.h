@@ -13,10 +13,10 @@ struct node;
 
 struct lost_member {
     raft_id id; /* 0: this row is free */
-    struct peer_caller caller;
-    bool is_lost;        /* see lost_by_recovery() */
-    bool has_leader;     /* it has kept dialing for so long that it must have a leader */
-    mono_ms first, last; /* times of the first and last of its consecutive dials */
+    struct peer_removed_dialer dialer;
+    bool removed_by_recovery; /* see lost_by_recovery() */
+    bool has_leader;          /* it has kept dialing for so long that it must have a leader */
+    mono_ms first_dial_at, last_dial_at; /* times of the first and last of its consecutive dials */
 };
 
 struct lost_members {
@@ -29,6 +29,6 @@ bool lost_by_recovery(const struct node *n, const struct raft_tombstone *gone);
  * leader, and so belongs to a second cluster. */
 bool lost_record_dial(struct node *n, raft_id id, const struct peer_refusal *ours);
 /* Publishes, as a finding, which lost members run without a leader. */
-void lost_turn(struct node *n);
+void lost_report_running_members(struct node *n);
 
 #endif

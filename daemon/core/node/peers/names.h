@@ -31,9 +31,10 @@ enum { NAMES_MAX = 2 * RAFT_MEMBERS_MAX }; /* the membership in force, and the c
 struct name_table {
     struct member_name rows[NAMES_MAX];
     uint32_t count;
-    struct peer_site site; /* of this node */
-    uint64_t edits;        /* counts the changes of the rows */
-    uint64_t reviewed; /* a hash of the hellos and memberships that the rows are up to date with */
+    struct peer_site own_site; /* of this node */
+    uint64_t edit_count;       /* counts the changes of the rows */
+    uint64_t
+        inputs_hash; /* a hash of the hellos and memberships that the rows are up to date with */
 };
 
 void names_turn(struct node *n);
@@ -44,10 +45,10 @@ void names_reason_text(struct node *n, const struct raft_reason *reason, char *t
 void names_record_invitation(struct node *n, const struct peer_change *change);
 /* On the leader, checks that an invitation's name is free. Returns 0 (also for other changes),
  * -RD_ENOT_READY if that is not known yet, or -RD_EALREADY_MEMBER with the reason in `why`. */
-int names_check_change(const struct node *n, const struct peer_change *change,
-                       char why[PEER_WHY_SIZE]);
+int names_check_invitation_name(const struct node *n, const struct peer_change *change,
+                                char why[PEER_WHY_SIZE]);
 /* Fills in the member's name and link state for our hello. */
-void names_fill_binding(const struct node *n, const struct raft_member *member,
-                        struct peer_binding *out);
+void names_fill_hello_binding(const struct node *n, const struct raft_member *member,
+                              struct peer_store_binding *out);
 
 #endif

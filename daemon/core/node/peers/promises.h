@@ -24,9 +24,9 @@ void promises_record(struct node *n, const struct raft_msg *m);
 void promises_peer_restarted(struct node *n, struct node_peer *peer,
                              const struct peer_hello *hello);
 /* Adds to a binding in our hello what we remember of that member's promises. */
-void promises_fill_binding(const struct node *n, struct peer_binding *binding);
+void promises_fill_hello_binding(const struct node *n, struct peer_store_binding *binding);
 /* Stops this process if the sender remembers promises of ours that our data directory did not hold
  * at the start. */
-void promises_check_own(struct node *n, const struct peer_hello *hello);
+void promises_stop_if_own_broken(struct node *n, const struct peer_hello *hello);
 
 #endif

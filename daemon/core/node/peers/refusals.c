@@ -5,7 +5,7 @@
 
 #include "core/node/internal.h"
 
-static struct node_refusal *find(const struct node *n, raft_id peer)
+static struct node_refusal *find_refusal(const struct node *n, raft_id peer)
 {
     for (uint32_t i = 0; i < n->refusals.count; i++) {
         if (n->refusals.items[i].peer == peer) {
@@ -44,38 +44,39 @@ mono_ms refusals_record_removal_proof(struct node *n, const struct peer_refusal 
     if (!proves_removal(n, refusal)) {
         return 0;
     }
-    if (!r->last_proof || n->now >= r->last_proof + PEER_SLOW_CALL_MS) {
-        r->first_proof = n->now;
+    if (!r->last_removal_proof_at || n->now >= r->last_removal_proof_at + PEER_SLOW_CALL_MS) {
+        r->first_removal_proof_at = n->now;
     }
-    r->last_proof = n->now;
-    return r->first_proof;
+    r->last_removal_proof_at = n->now;
+    return r->first_removal_proof_at;
 }
 
 /* Returns true if this node is in a cluster with a leader, from which `recover` has split some
  * members. The node then keeps running, even through an election, because the operator may have
  * recovered the wrong side. */
-static bool is_split(const struct node *n)
+static bool is_split_by_recovery(const struct node *n)
 {
-    return membership_find(raft_membership(n->raft), refusals_survivor(n, n->now)) != NULL;
+    return membership_find(raft_membership(n->raft), refusals_second_cluster_node(n, n->now)) !=
+           NULL;
 }
 
 bool refusals_accept_removal(struct node *n, raft_id peer, const struct peer_refusal *refusal)
 {
-    if (!proves_removal(n, refusal) || has_other_live_leader(n, peer) || is_split(n)) {
+    if (!proves_removal(n, refusal) || has_other_live_leader(n, peer) || is_split_by_recovery(n)) {
         return false;
     }
-    n->refusals.removed_at = refusal->index;
+    n->refusals.removal_index = refusal->removal_index;
     return true;
 }
 
 void refusals_add(struct node *n, raft_id peer, const struct peer_refusal *refusal)
 {
-    struct node_refusal *r = find(n, peer);
+    struct node_refusal *r = find_refusal(n, peer);
     int code = refusal->code;
 
     /* a copied data directory needs the latest advice */
-    if (r && r->code == code && !refusal->is_copy) {
-        r->lacks_data = r->lacks_data || refusal->lacks_data;
+    if (r && r->code == code && !refusal->is_copied_store) {
+        r->own_data_is_missing = r->own_data_is_missing || refusal->own_data_is_missing;
         return; /* both sides report the same refusal in turn, in different words: keep one text */
     }
     if (!n->refusals.items) {
@@ -91,30 +92,31 @@ void refusals_add(struct node *n, raft_id peer, const struct peer_refusal *refus
     }
     *r = (struct node_refusal){.peer = peer,
                                .code = code,
-                               .lacks_data = refusal->lacks_data,
-                               .is_lost = refusal->is_lost && proves_removal(n, refusal)};
+                               .own_data_is_missing = refusal->own_data_is_missing,
+                               .removed_by_recovery =
+                                   refusal->removed_by_recovery && proves_removal(n, refusal)};
     (void)snprintf(r->why, sizeof r->why, "%s", refusal->why[0] ? refusal->why : err_text(code));
 }
 
 const char *refusals_why(const struct node *n, raft_id peer)
 {
-    const struct node_refusal *r = find(n, peer);
+    const struct node_refusal *r = find_refusal(n, peer);
 
     return r ? r->why : NULL;
 }
 
-bool refusals_is_lost_to(const struct node *n, raft_id peer)
+bool refusals_removed_by_recovery(const struct node *n, raft_id peer)
 {
-    const struct node_refusal *r = find(n, peer);
+    const struct node_refusal *r = find_refusal(n, peer);
 
-    return r && r->is_lost;
+    return r && r->removed_by_recovery;
 }
 
-raft_id refusals_witness(const struct node *n)
+raft_id refusals_old_cluster_node(const struct node *n)
 {
     for (uint32_t i = 0; i < n->refusals.count; i++) {
         const struct node_refusal *r = &n->refusals.items[i];
-        if (r->lacks_data && !known_is_founder(n, r->peer)) {
+        if (r->own_data_is_missing && !known_is_founder(n, r->peer)) {
             return r->peer;
         }
     }
@@ -123,7 +125,7 @@ raft_id refusals_witness(const struct node *n)
 
 const char *refusals_advice(const struct node *n, raft_id peer)
 {
-    const struct node_refusal *r = find(n, peer);
+    const struct node_refusal *r = find_refusal(n, peer);
 
     return r && r->code == -RD_EWRONG_CLUSTER ? ". If its own cluster is not needed, stop raftd "
                                                 "there, run raftctl reset --force, and start it"
@@ -133,8 +135,8 @@ const char *refusals_advice(const struct node *n, raft_id peer)
 const struct failed_dial *refusals_failed_dial(const struct node *n, raft_id peer)
 {
     for (uint32_t i = 0; i < n->refusals.dials_count; i++) {
-        if (n->refusals.dials[i].peer == peer) {
-            return &n->refusals.dials[i];
+        if (n->refusals.failed_dials[i].peer == peer) {
+            return &n->refusals.failed_dials[i];
         }
     }
     return NULL;
@@ -148,14 +150,14 @@ const char *node_member_refusal(const struct node *n, raft_id id)
 }
 
 /* Forgets the failed dial to this peer, and those to nodes that are not members any more. */
-static void forget_dials(struct node *n, raft_id peer)
+static void forget_failed_dials(struct node *n, raft_id peer)
 {
     struct refusals *r = &n->refusals;
     uint32_t kept = 0;
 
     for (uint32_t i = 0; i < r->dials_count; i++) {
-        if (r->dials[i].peer != peer && known_address(n, r->dials[i].peer)) {
-            r->dials[kept++] = r->dials[i];
+        if (r->failed_dials[i].peer != peer && known_listed_address(n, r->failed_dials[i].peer)) {
+            r->failed_dials[kept++] = r->failed_dials[i];
         }
     }
     r->dials_count = kept;
@@ -166,22 +168,23 @@ void refusals_record_failed_dial(struct node *n, raft_id peer, int code, const c
 {
     struct refusals *r = &n->refusals;
 
-    forget_dials(n, peer);
-    if (known_address(n, peer)) {
-        r->dials = mem_grow(r->dials, r->dials_count, &r->dials_capacity, sizeof *r->dials);
-        struct failed_dial *dial = &r->dials[r->dials_count++];
+    forget_failed_dials(n, peer);
+    if (known_listed_address(n, peer)) {
+        r->failed_dials =
+            mem_grow(r->failed_dials, r->dials_count, &r->dials_capacity, sizeof *r->failed_dials);
+        struct failed_dial *dial = &r->failed_dials[r->dials_count++];
 
         *dial = (struct failed_dial){
-            .peer = peer, .was_refused = code != -RD_EUNREACHABLE, .is_mute = is_mute};
+            .peer = peer, .was_refused = code != -RD_EUNREACHABLE, .accepted_but_silent = is_mute};
         (void)snprintf(dial->why, sizeof dial->why, "%s", why);
     }
 }
 
 void refusals_forget(struct node *n, raft_id peer)
 {
-    struct node_refusal *r = find(n, peer);
+    struct node_refusal *r = find_refusal(n, peer);
 
-    forget_dials(n, peer);
+    forget_failed_dials(n, peer);
     if (r) {
         n->refusals.count--;
         memmove(r, r + 1, (size_t)(n->refusals.items + n->refusals.count - r) * sizeof *r);
@@ -191,13 +194,13 @@ void refusals_forget(struct node *n, raft_id peer)
 void refusals_free(struct node *n)
 {
     mem_free(n->refusals.items);
-    mem_free(n->refusals.dials);
+    mem_free(n->refusals.failed_dials);
 }
 
-static const char *address_of(const struct node *n, raft_id id)
+static const char *peer_address_text(const struct node *n, raft_id id)
 {
-    const char *listed = known_address(n, id);
-    const struct node_peer *peer = known_find(n, id);
+    const char *listed = known_listed_address(n, id);
+    const struct node_peer *peer = known_find_peer(n, id);
 
     return listed ? listed : peer ? peer->hello.address : "";
 }
@@ -222,7 +225,7 @@ bool refusals_reason(const struct node *n, const char *before, char *text, size_
     if (!r) {
         return false;
     }
-    const char *address = address_of(n, r->peer);
+    const char *address = peer_address_text(n, r->peer);
     (void)snprintf(text, size, "%s%s%s%s refused this node: %s", before,
                    node_short_label(n, r->peer).text, address[0] ? " at " : "", address, r->why);
     return true;
@@ -237,82 +240,84 @@ enum { GRACE_MS = 3000 };
  * so that the report does not change. */
 void refusals_record_conflict(const struct node *n, struct cluster_conflict *c, raft_id peer)
 {
-    if (peer > c->peer && n->now + GRACE_MS < c->until) {
+    if (peer > c->peer && n->now + GRACE_MS < c->expires_at) {
         return;
     }
     c->peer = peer;
-    c->until = n->now + GRACE_MS + 2 * (mono_ms)n->config.raft.election_timeout_ms;
+    c->expires_at = n->now + GRACE_MS + 2 * (mono_ms)n->config.raft.election_timeout_ms;
 }
 
 void node_dialed_by_stranger(struct node *n, const char *host)
 {
-    struct foreign_dials *c = &n->refusals.calls;
+    struct foreign_dials *c = &n->refusals.foreign_dials;
 
-    c->first = n->now < c->until ? c->first : n->now;
-    c->last = n->now;
-    c->until = n->now + PEER_SLOW_CALL_MS;
+    c->first_dial_at = n->now < c->expires_at ? c->first_dial_at : n->now;
+    c->last_dial_at = n->now;
+    c->expires_at = n->now + PEER_SLOW_CALL_MS;
     (void)snprintf(c->host, sizeof c->host, "%s", host);
 }
 
-const char *refusals_dialing_host(const struct node *n, mono_ms now)
+const char *refusals_foreign_dialer_host(const struct node *n, mono_ms now)
 {
-    return now < n->refusals.calls.until ? n->refusals.calls.host : NULL;
+    return now < n->refusals.foreign_dials.expires_at ? n->refusals.foreign_dials.host : NULL;
 }
 
 /* Returns true if this node seems to have founded a cluster at the address of another cluster's
  * member: it is the only voter, and that cluster keeps dialing. The dials of a mistaken add-server
  * end at once. Any program can make such dials, because this node cannot check the certificate of
  * another cluster. */
-static bool has_displaced_member(const struct node *n, mono_ms now)
+static bool took_foreign_member_address(const struct node *n, mono_ms now)
 {
     const struct raft_membership *m = raft_membership(n->raft);
-    const struct foreign_dials *c = &n->refusals.calls;
+    const struct foreign_dials *c = &n->refusals.foreign_dials;
 
     for (uint32_t i = 0; i < m->members_count; i++) {
         if (m->members[i].role == RAFT_VOTER && m->members[i].id != n->config.raft.id) {
             return false;
         }
     }
-    return refusals_dialing_host(n, now) && c->last >= c->first + 2 * (mono_ms)PEER_CALL_MS;
+    return refusals_foreign_dialer_host(n, now) &&
+           c->last_dial_at >= c->first_dial_at + 2 * (mono_ms)PEER_CALL_MS;
 }
 
-raft_id refusals_survivor(const struct node *n, mono_ms now)
+raft_id refusals_second_cluster_node(const struct node *n, mono_ms now)
 {
-    return now < n->refusals.survivor.until ? n->refusals.survivor.peer : 0;
+    return now < n->refusals.second_cluster_node.expires_at ? n->refusals.second_cluster_node.peer
+                                                            : 0;
 }
 
 /* Returns a node of a second cluster that this node or a linked member has contact with, or 0.
  * Other members' reports are needed because such a node does not dial members that were added to
  * the new cluster. */
-static raft_id any_survivor(const struct node *n, mono_ms now)
+static raft_id find_second_cluster_node(const struct node *n, mono_ms now)
 {
     const struct raft_membership *m = raft_membership(n->raft);
-    raft_id survivor = refusals_survivor(n, now);
+    raft_id survivor = refusals_second_cluster_node(n, now);
 
     for (uint32_t i = 0; i < m->members_count && !survivor; i++) {
-        const struct node_peer *peer = known_find(n, m->members[i].id);
-        survivor = peer && peer->up ? peer->hello.survivor : 0;
+        const struct node_peer *peer = known_find_peer(n, m->members[i].id);
+        survivor = peer && peer->is_link_up ? peer->hello.survivor : 0;
     }
     return survivor;
 }
 
 /* Returns the words that describe `id`, a node of the second cluster, in the warning. */
-static const char *survivor_text(const struct node *n, raft_id id)
+static const char *second_cluster_node_text(const struct node *n, raft_id id)
 {
     const struct raft_membership *m = raft_membership(n->raft);
 
     if (membership_find(m, id)) {
         return "is in another cluster, which raftctl recover has split from this one";
     }
-    return membership_tombstone(m, id, NULL)
+    return membership_find_tombstone(m, id, NULL)
                ? "was removed from this cluster, but runs with its old data and another leader"
                : "is in an earlier cluster of these nodes, whose data and fences this one lacks";
 }
 
-bool refusals_append_conflict(const struct node *n, mono_ms now, char *text, size_t size)
+bool refusals_warn_two_clusters(const struct node *n, mono_ms now, char *text, size_t size)
 {
-    const struct cluster_conflict *estranged = &n->refusals.foreign_member;
-    raft_id survivor = any_survivor(n, now);
+    const struct cluster_conflict *estranged = &n->refusals.member_in_other_cluster;
+    raft_id survivor = find_second_cluster_node(n, now);
     size_t used = strlen(text);
     const char *before = used ? "; " : "";
 
@@ -320,20 +325,21 @@ bool refusals_append_conflict(const struct node *n, mono_ms now, char *text, siz
         (void)snprintf(text + used, size - used,
                        "%stwo clusters: %s %s. Stop the clients, and keep one of the two: "
                        "see " NODE_RECOVERY_PAGE,
-                       before, node_short_label(n, survivor).text, survivor_text(n, survivor));
-    } else if (now < estranged->until &&
+                       before, node_short_label(n, survivor).text,
+                       second_cluster_node_text(n, survivor));
+    } else if (now < estranged->expires_at &&
                membership_find(raft_membership(n->raft), estranged->peer)) {
         (void)snprintf(text + used, size - used,
                        "%stwo clusters: %s answers for another cluster. Stop the "
                        "clients, and keep one of the two: see " NODE_RECOVERY_PAGE,
                        before, node_short_label(n, estranged->peer).text);
-    } else if (has_displaced_member(n, now)) {
+    } else if (took_foreign_member_address(n, now)) {
         (void)snprintf(text + used, size - used,
                        "%stwo clusters: "
                        "this is unproven, but %s keeps calling this host as a member of another "
                        "cluster would. If raftd runs there, stop the clients, and keep one of the "
                        "two: see " NODE_RECOVERY_PAGE,
-                       before, refusals_dialing_host(n, now));
+                       before, refusals_foreign_dialer_host(n, now));
     } else {
         return false;
     }

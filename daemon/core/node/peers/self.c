@@ -6,7 +6,7 @@ const struct raft_member *self_member(const struct node *n)
 {
     const struct raft_member *self = membership_find(raft_membership(n->raft), n->config.raft.id);
 
-    return self && uuid_equal(&self->store, &n->config.raft.store) ? self : NULL;
+    return self && uuid_equal(&self->store_id, &n->config.raft.store_id) ? self : NULL;
 }
 
 const char *node_address(const struct node *n)
@@ -26,7 +26,7 @@ bool self_is_learner(const struct node *n)
 bool self_is_removed_in(const struct node *n, const struct raft_membership *m)
 {
     return !membership_find(m, n->config.raft.id) &&
-           membership_tombstone(m, n->config.raft.id, &n->config.raft.store) != NULL;
+           membership_find_tombstone(m, n->config.raft.id, &n->config.raft.store_id) != NULL;
 }
 
 bool node_is_removed(const struct node *n)
@@ -44,14 +44,14 @@ bool node_awaits_entries(const struct node *n)
         return false;
     }
     return uuid_is_set(&view.cluster) ? !self_is_removed_in(n, raft_membership(n->raft))
-                                      : n->config.is_prepared && !n->config.founders_count;
+                                      : n->config.is_set_up_to_join && !n->config.founders_count;
 }
 
 raft_id self_known_leader(const struct node *n, mono_ms now)
 {
     const struct raft_view view = core_view(n);
 
-    if (!view.leader_committed || node_is_removed(n)) {
+    if (!view.leader_has_committed || node_is_removed(n)) {
         return 0;
     }
     /* a leader counts as known to itself before it may claim to lead */
@@ -65,7 +65,8 @@ raft_id self_known_leader(const struct node *n, mono_ms now)
  * any. */
 bool self_reaches_leader(const struct node *n, const struct raft_view *view)
 {
-    const struct node_peer *peer = known_find(n, view->leader);
+    const struct node_peer *peer = known_find_peer(n, view->leader);
 
-    return view->state == RAFT_LEADER || (view->leader && peer && peer->up && self_member(n));
+    return view->state == RAFT_LEADER ||
+           (view->leader && peer && peer->is_link_up && self_member(n));
 }

@@ -8,18 +8,18 @@
 
 void slowness_record_reply(struct node *n, const struct raft_msg *m)
 {
-    struct node_peer *peer = known_find(n, m->from);
+    struct node_peer *peer = known_find_peer(n, m->from);
     bool is_answer = m->type == RAFT_MSG_APPEND_REPLY || m->type == RAFT_MSG_PRE_VOTE_REPLY ||
                      m->type == RAFT_MSG_VOTE_REPLY;
 
     if (!peer || !is_answer || !raft_is_reply_to_us(n->raft, m) || m->stamp > n->now) {
         return;
     }
-    struct slowness *s = &peer->slowness;
+    struct peer_round_trips *s = &peer->round_trips;
     uint64_t took_ms = n->now - m->stamp;
 
     if (m->stamp >= s->measured_at) {
-        s->before_ms = s->last_ms;
+        s->previous_ms = s->last_ms;
         s->last_ms = took_ms;
         s->measured_at = n->now;
     }
@@ -29,26 +29,27 @@ void slowness_record_reply(struct node *n, const struct raft_msg *m)
 
 /* Returns the member's recent round-trip time, or UINT64_MAX if it has been silent for too long to
  * know. */
-static uint64_t answer_ms(const struct node *n, raft_id id, bool of_votes, mono_ms now)
+static uint64_t member_round_trip_ms(const struct node *n, raft_id id, bool of_votes, mono_ms now)
 {
-    const struct node_peer *peer = known_find(n, id);
+    const struct node_peer *peer = known_find_peer(n, id);
 
     if (id == n->config.raft.id) {
         return 0;
     }
-    if (!peer || !peer->up || !peer->heard) {
+    if (!peer || !peer->is_link_up || !peer->last_heard_at) {
         return UINT64_MAX;
     }
-    const struct slowness *s = &peer->slowness;
+    const struct peer_round_trips *s = &peer->round_trips;
     uint64_t vote_ms = of_votes && peer->hello.disk == PEER_DISK_SLOW ? s->vote_ms : 0;
-    uint64_t ms = max_u64(min_u64(s->last_ms, s->before_ms), vote_ms);
+    uint64_t ms = max_u64(min_u64(s->last_ms, s->previous_ms), vote_ms);
 
-    return now < peer->heard + 2 * (n->config.raft.election_timeout_ms + ms) ? ms : UINT64_MAX;
+    return now < peer->last_heard_at + 2 * (n->config.raft.election_timeout_ms + ms) ? ms
+                                                                                     : UINT64_MAX;
 }
 
 /* Returns the time within which the fastest majority answers, or UINT64_MAX if no majority
  * answers. */
-static uint64_t majority_ms(const struct node *n, bool of_votes, mono_ms now)
+static uint64_t majority_round_trip_ms(const struct node *n, bool of_votes, mono_ms now)
 {
     const struct raft_membership *m = raft_membership(n->raft);
     uint64_t times[RAFT_MEMBERS_MAX];
@@ -56,7 +57,7 @@ static uint64_t majority_ms(const struct node *n, bool of_votes, mono_ms now)
 
     for (uint32_t i = 0; i < m->members_count; i++) {
         bool votes = m->members[i].role == RAFT_VOTER;
-        times[i] = votes ? answer_ms(n, m->members[i].id, of_votes, now) : UINT64_MAX;
+        times[i] = votes ? member_round_trip_ms(n, m->members[i].id, of_votes, now) : UINT64_MAX;
     }
     for (uint32_t i = 0; i < m->members_count; i++) {
         uint32_t as_fast = 0;
@@ -71,10 +72,10 @@ static uint64_t majority_ms(const struct node *n, bool of_votes, mono_ms now)
 /* Writes an explanation and returns true if the majority answers too slowly for a lease. A lease
  * has to last until the next heartbeat is answered. It lasts 0.8 election timeouts, and delays
  * vary. */
-bool slowness_of_answers(const struct node *n, mono_ms now, char *text, size_t size)
+bool slowness_explain_answers(const struct node *n, mono_ms now, char *text, size_t size)
 {
-    uint32_t timeout_ms = known_timeouts(n).shortest;
-    uint64_t ms = majority_ms(n, false, now);
+    uint32_t timeout_ms = known_election_timeouts(n).shortest;
+    uint64_t ms = majority_round_trip_ms(n, false, now);
 
     if (ms == 0 || ms == UINT64_MAX ||
         ms + n->config.raft.heartbeat_ms < (uint64_t)timeout_ms * 7 / 10) {
@@ -86,16 +87,16 @@ bool slowness_of_answers(const struct node *n, mono_ms now, char *text, size_t s
     return true;
 }
 
-bool slowness_of_votes(const struct node *n, mono_ms now, char *text, size_t size)
+bool slowness_explain_votes(const struct node *n, mono_ms now, char *text, size_t size)
 {
     uint32_t timeout_ms = n->config.raft.election_timeout_ms;
-    uint64_t ms = majority_ms(n, true, now);
+    uint64_t ms = majority_round_trip_ms(n, true, now);
     const struct raft_view view = core_view(n);
 
     if (!view.votes_are_slow || ms == UINT64_MAX) {
         return false;
     }
-    ms = min_u64(ms, view.reply_ms);
+    ms = min_u64(ms, view.vote_reply_ms);
     if (2 * (uint64_t)view.save_ms + ms <= timeout_ms) {
         return false;
     }

@@ -11,9 +11,9 @@
 
 struct node;
 
-struct slowness { /* the round-trip times of one peer */
+struct peer_round_trips { /* the round-trip times of one peer */
     mono_ms measured_at;
-    uint64_t last_ms, before_ms; /* the last two round trips */
+    uint64_t last_ms, previous_ms; /* the last two round trips */
     uint64_t vote_ms; /* duration of its last vote, which counts if the peer reports a slow disk */
 };
 
@@ -22,7 +22,7 @@ enum { SLOWNESS_TEXT_SIZE = 160 };
 void slowness_record_reply(struct node *n, const struct raft_msg *m);
 /* If slow answers (or, for the second function, slow votes) are the cause, writes that and the
  * advice into `text`, and returns true. Otherwise writes nothing and returns false. */
-bool slowness_of_answers(const struct node *n, mono_ms now, char *text, size_t size);
-bool slowness_of_votes(const struct node *n, mono_ms now, char *text, size_t size);
+bool slowness_explain_answers(const struct node *n, mono_ms now, char *text, size_t size);
+bool slowness_explain_votes(const struct node *n, mono_ms now, char *text, size_t size);
 
 #endif

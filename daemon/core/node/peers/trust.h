@@ -8,10 +8,10 @@
 struct node;
 
 /* Returns true if this node acts on the messages of this peer. */
-bool trust_peer(const struct node *n, raft_id id);
+bool trust_accepts_peer(const struct node *n, raft_id id);
 /* Returns true if this node believes what the peer remembers of our promises. */
-bool trust_peer_memory(const struct node *n, raft_id id);
+bool trust_accepts_promise_report(const struct node *n, raft_id id);
 /* Returns a removed node that this one ignores while it has no leader, or 0. Only with TLS. */
-raft_id trust_ignored_peer(const struct node *n);
+raft_id trust_find_ignored_peer(const struct node *n);
 
 #endif

@@ -10,17 +10,17 @@ enum {
     FULL_BYTES = 3 * STATE_KEY_COST, /* or if less is free than a small key with its lease needs */
 };
 
-static enum state_growth growth_of(const void *txn, size_t size)
+static enum state_growth txn_growth_kind(const void *txn, size_t size)
 {
     struct state_txn_effects summary;
 
-    return state_txn_inspect(txn, size, &summary) ? STATE_GROWS_BY_KEY : summary.growth;
+    return state_txn_inspect(txn, size, &summary) ? STATE_GROWS_BY_KEY : summary.growth_kind;
 }
 
 /* Returns the size limit for a write of this kind. The less surely a write belongs to a failover,
  * the less of the reserve it may use. Internal flags have no limit, because a lease has only a
  * few. */
-static uint64_t limit_of(uint64_t quota, enum state_growth growth)
+static uint64_t limit_for_growth_kind(uint64_t quota, enum state_growth growth)
 {
     static const uint8_t quarters[] = {[STATE_GROWS_BY_CANDIDATE] = 4,
                                        [STATE_GROWS_BY_SESSION] = 2,
@@ -31,21 +31,21 @@ static uint64_t limit_of(uint64_t quota, enum state_growth growth)
     return growth == STATE_GROWS_BY_FLAGS ? UINT64_MAX : quota + reserve / 4 * quarters[growth];
 }
 
-uint64_t quota_for(const struct node *n, const struct blob *txn)
+uint64_t quota_limit_for_txn(const struct node *n, const struct blob *txn)
 {
-    return limit_of(n->config.state_bytes_max, growth_of(txn->data, txn->size));
+    return limit_for_growth_kind(n->config.state_bytes_max, txn_growth_kind(txn->data, txn->size));
 }
 
-uint64_t quota_applied(struct node *n, raft_term term, const struct state_command *c)
+uint64_t quota_learn_from_entry(struct node *n, raft_term term, const struct state_command *c)
 {
-    bool is_known = n->quota.term == term && n->quota.bytes == c->quota;
+    bool is_known = n->quota.term == term && n->quota.bytes == c->quota_bytes;
 
-    if (!is_known &&
-        (c->quota == UINT64_MAX || growth_of(c->txn, c->txn_size) != STATE_GROWS_BY_KEY)) {
+    if (!is_known && (c->quota_bytes == UINT64_MAX ||
+                      txn_growth_kind(c->txn, c->txn_size) != STATE_GROWS_BY_KEY)) {
         return 0;
     }
-    n->quota = (struct quota){term, c->quota};
-    return c->quota;
+    n->quota = (struct quota){term, c->quota_bytes};
+    return c->quota_bytes;
 }
 
 static bool is_full(uint64_t used, uint64_t limit)
@@ -69,8 +69,9 @@ bool node_quota_is_full(const struct node *n, struct buf *why)
     buf_printf(why,
                "), so new keys%s are refused: delete keys or leases, or raise "
                "storage.state_max_bytes on all nodes",
-               is_full(used, limit_of(quota, STATE_GROWS_BY_CANDIDATE)) ? ", leases and locks"
-               : is_full(used, limit_of(quota, STATE_GROWS_BY_SESSION)) ? " and leases"
-                                                                        : "");
+               is_full(used, limit_for_growth_kind(quota, STATE_GROWS_BY_CANDIDATE))
+                   ? ", leases and locks"
+               : is_full(used, limit_for_growth_kind(quota, STATE_GROWS_BY_SESSION)) ? " and leases"
+                                                                                     : "");
     return true;
 }

@@ -15,9 +15,9 @@ struct quota {      /* state_bytes_max of a leader, as its entries show it */
 };
 
 /* Returns the limit on the state's size to write into the entry of this transaction. */
-uint64_t quota_for(const struct node *n, const struct blob *txn);
+uint64_t quota_limit_for_txn(const struct node *n, const struct blob *txn);
 /* Records and returns the state_bytes_max of the leader that wrote this applied entry. Returns 0 if
  * the entry does not show it. */
-uint64_t quota_applied(struct node *n, raft_term term, const struct state_command *c);
+uint64_t quota_learn_from_entry(struct node *n, raft_term term, const struct state_command *c);
 
 #endif

@@ -5,7 +5,7 @@ enum { READS_MAX = 65536 };
 
 void reads_init(struct node *n)
 {
-    n->reads.alarm = UINT64_MAX;
+    n->reads.next_wakeup_at = UINT64_MAX;
 }
 
 void node_read(struct node *n, uint64_t token, mono_ms deadline)
@@ -24,14 +24,14 @@ void node_read(struct node *n, uint64_t token, mono_ms deadline)
 }
 
 /* Sends the core one read-index request for all reads that need an index. */
-void reads_ask(struct node *n)
+void reads_request_read_index(struct node *n)
 {
     bool wanted = false;
     const struct raft_view view = core_view(n);
 
-    bool moved = view.leader != n->reads.leader || view.term != n->reads.term;
-    n->reads.leader = view.leader;
-    n->reads.term = view.term;
+    bool moved = view.leader != n->reads.last_asked_leader || view.term != n->reads.last_asked_term;
+    n->reads.last_asked_leader = view.leader;
+    n->reads.last_asked_term = view.term;
     for (uint32_t i = 0; i < n->reads.count; i++) {
         struct node_read_slot *s = &n->reads.slots[i];
         /* Keep a committed index: it cannot be lost, and a node that applies slowly would never
@@ -42,23 +42,24 @@ void reads_ask(struct node *n)
         if (s->state == NODE_READ_NEW || n->now >= s->retry_at || (moved && view.leader)) {
             if (!wanted) {
                 wanted = true;
-                n->reads.round++;
+                n->reads.last_read_index_token++;
             }
             s->state = NODE_READ_ASKED;
-            s->round = n->reads.round;
+            s->read_index_token = n->reads.last_read_index_token;
             s->retry_at = n->now + n->config.raft.election_timeout_ms;
         }
     }
     if (wanted) {
-        core_step(n, &(struct raft_event){.type = RAFT_EV_READ, .read = {.token = n->reads.round}});
+        core_step(n, &(struct raft_event){.type = RAFT_EV_READ,
+                                          .read = {.token = n->reads.last_read_index_token}});
     }
 }
 
-void reads_on_index(struct node *n, const struct raft_read *read)
+void reads_on_index(struct node *n, const struct raft_read_result *read)
 {
     for (uint32_t i = 0; i < n->reads.count; i++) {
         struct node_read_slot *s = &n->reads.slots[i];
-        if (s->state != NODE_READ_ASKED || s->round != read->token) {
+        if (s->state != NODE_READ_ASKED || s->read_index_token != read->token) {
             continue;
         }
         if (read->code == 0) {
@@ -76,10 +77,10 @@ void reads_serve(struct node *n)
 {
     uint32_t kept = 0;
 
-    n->reads.alarm = UINT64_MAX;
+    n->reads.next_wakeup_at = UINT64_MAX;
     for (uint32_t i = 0; i < n->reads.count; i++) {
         struct node_read_slot *s = &n->reads.slots[i];
-        if (s->state == NODE_READ_READY && state_index(n->state) >= s->index &&
+        if (s->state == NODE_READ_READY && state_applied_index(n->state) >= s->index &&
             !state_is_being_freed(n->state)) {
             output_answer(n, s->token, 0);
             continue;
@@ -89,13 +90,13 @@ void reads_serve(struct node *n)
             continue;
         }
         mono_ms alarm = mono_earlier(s->retry_at, s->deadline);
-        n->reads.alarm = mono_earlier(alarm, n->reads.alarm);
+        n->reads.next_wakeup_at = mono_earlier(alarm, n->reads.next_wakeup_at);
         n->reads.slots[kept++] = *s;
     }
     n->reads.count = kept;
 }
 
-void reads_removed(struct node *n)
+void reads_on_node_removed(struct node *n)
 {
     for (uint32_t i = 0; i < n->reads.count; i++) {
         output_refuse(n, n->reads.slots[i].token, -RD_EREMOVED, node_removed_text);
@@ -116,7 +117,7 @@ bool reads_cancel(struct node *n, uint64_t token)
 
 mono_ms reads_deadline(const struct node *n)
 {
-    return n->reads.alarm;
+    return n->reads.next_wakeup_at;
 }
 
 void reads_free(struct node *n)

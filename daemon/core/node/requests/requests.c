@@ -11,13 +11,13 @@ const char requests_not_read[] =
  * Later, a client had better ask another node. */
 static bool expects_leader_dial(const struct node *n)
 {
-    return node_awaits_entries(n) && n->now < n->started + PEER_SLOW_CALL_MS;
+    return node_awaits_entries(n) && n->now < n->started_at + PEER_SLOW_CALL_MS;
 }
 
 static void refuse_unconfigured(struct node *n, uint64_t token)
 {
-    (void)formation_reason(n, output_answer(n, token, -RD_EUNCONFIGURED)->message,
-                           NODE_MESSAGE_SIZE);
+    (void)formation_no_cluster_reason(n, output_answer(n, token, -RD_EUNCONFIGURED)->message,
+                                      NODE_MESSAGE_SIZE);
 }
 
 bool requests_admit(struct node *n, uint64_t token)
@@ -35,7 +35,7 @@ bool requests_admit(struct node *n, uint64_t token)
     return true;
 }
 
-void requests_refuse(struct node *n, uint64_t token, const char *consequence)
+void requests_refuse_no_leader(struct node *n, uint64_t token, const char *consequence)
 {
     const struct raft_view view = core_view(n);
     struct node_health health;
@@ -54,7 +54,7 @@ void requests_refuse(struct node *n, uint64_t token, const char *consequence)
         return;
     }
     node_health_get(n, n->now, &health);
-    if (health.need == 0) {
+    if (health.quorum_size == 0) {
         char text[NODE_MESSAGE_SIZE];
         (void)snprintf(text, sizeof text,
                        "this node is joining and has not got the cluster's log yet: %s",
@@ -67,21 +67,22 @@ void requests_refuse(struct node *n, uint64_t token, const char *consequence)
                        "no leader by the deadline: %s; %s", consequence, node_unwritable_text);
         return;
     }
-    bool quorum = health.tally.reachable >= health.need;
+    bool quorum = health.voter_counts.reachable >= health.quorum_size;
     struct node_answer *a = output_answer(n, token, quorum ? -RD_ENO_LEADER : -RD_ENO_QUORUM);
 
     (void)snprintf(
         a->message, sizeof a->message,
         "no leader by the deadline, %" PRIu32 " of %" PRIu32 " voters reachable, %" PRIu32
         " needed: %s%s%s",
-        health.tally.reachable, health.voters, health.need, consequence, quorum ? "" : "; ",
+        health.voter_counts.reachable, health.voters, health.quorum_size, consequence,
+        quorum ? "" : "; ",
         quorum ? "" : node_quorum_advice(n, "if voters are lost for good: " NODE_RECOVERY_PAGE));
 }
 
 void requests_time_out(struct node *n, uint64_t token, const char *consequence)
 {
     if (self_known_leader(n, n->now) == 0) {
-        requests_refuse(n, token, consequence);
+        requests_refuse_no_leader(n, token, consequence);
     } else {
         output_refuse(n, token, -RD_ETIMEOUT,
                       node_is_behind(n, n->now) ? node_behind_text
@@ -91,9 +92,9 @@ void requests_time_out(struct node *n, uint64_t token, const char *consequence)
     }
 }
 
-void node_refuse(struct node *n, uint64_t token, bool is_write)
+void node_refuse_leaderless(struct node *n, uint64_t token, bool is_write)
 {
     if (requests_admit(n, token)) {
-        requests_refuse(n, token, is_write ? requests_not_written : requests_not_read);
+        requests_refuse_no_leader(n, token, is_write ? requests_not_written : requests_not_read);
     }
 }

@@ -14,9 +14,9 @@ extern const char requests_not_written[], requests_not_read[];
 bool requests_admit(struct node *n, uint64_t token);
 /* Refuses a request that no leader took, with no_quorum or no_leader and the number of voters.
  * `consequence` says what that means for the request. */
-void requests_refuse(struct node *n, uint64_t token, const char *consequence);
+void requests_refuse_no_leader(struct node *n, uint64_t token, const char *consequence);
 /* Refuses a request to the leader that has reached its deadline: with a timeout if a leader is
- * known, or else like requests_refuse(). */
+ * known, or else like requests_refuse_no_leader(). */
 void requests_time_out(struct node *n, uint64_t token, const char *consequence);
 
 #endif

@@ -6,13 +6,13 @@
 
 /* Maps raftd's reply to a move request to the lock's state. A holder that has already left by
  * itself counts as stopping, and the next poll finds its successor. */
-static enum departure_state state_for_reply(const struct departure_facts *f,
-                                            enum departure_reply reply)
+static enum lock_move_state state_for_reply(const struct lock_move_facts *f,
+                                            enum lock_move_reply reply)
 {
-    if (reply == DEPARTURE_TRY_AGAIN && f->is_drained && f->step != PLANNED_DRAIN) {
+    if (reply == DEPARTURE_TRY_AGAIN && f->is_drained && f->operation != PLANNED_DRAIN) {
         return DEPARTURE_LEAVING;
     }
-    if (reply == DEPARTURE_IS_FOREIGN && f->step == PLANNED_MAINTAIN) {
+    if (reply == DEPARTURE_IS_FOREIGN && f->operation == PLANNED_MAINTAIN) {
         return f->has_standby ? DEPARTURE_STAYS : DEPARTURE_ALONE;
     }
     if (reply == DEPARTURE_IS_JOB) {
@@ -22,39 +22,41 @@ static enum departure_state state_for_reply(const struct departure_facts *f,
                                                                     : DEPARTURE_HELD;
 }
 
-static enum departure_state request_move(struct departure *d, const struct departure_facts *f)
+static enum lock_move_state request_move(struct lock_move_progress *d,
+                                         const struct lock_move_facts *f)
 {
-    rd_assert(!f->reply_to_force || f->reply == DEPARTURE_NO_STANDBY);
-    if (!f->reply) {
-        return d->was_held && f->is_stopping ? DEPARTURE_STOPPING : DEPARTURE_ASK;
+    rd_assert(!f->forced_move_reply || f->move_reply == DEPARTURE_NO_STANDBY);
+    if (!f->move_reply) {
+        return d->member_held_lock && f->is_stopping ? DEPARTURE_STOPPING : DEPARTURE_ASK;
     }
-    d->was_held = true;
-    d->had_standby |= f->reply == DEPARTURE_AGREED;
-    d->lacks_standby = f->reply == DEPARTURE_NO_STANDBY;
-    const bool may_stop =
-        f->stops_services || (!f->keeps_services &&
-                              obstacle_reaction(OBSTACLE_LOCK, f->step, f->force) == REACTION_WARN);
-    if (f->reply == DEPARTURE_NO_STANDBY && f->is_drained && may_stop) {
-        return f->reply_to_force ? state_for_reply(f, f->reply_to_force) : DEPARTURE_INSIST;
+    d->member_held_lock = true;
+    d->had_standby |= f->move_reply == DEPARTURE_AGREED;
+    d->lacks_standby = f->move_reply == DEPARTURE_NO_STANDBY;
+    const bool may_stop = f->may_stop_services || (!f->never_stops_services &&
+                                                   obstacle_reaction(OBSTACLE_LOCK, f->operation,
+                                                                     f->force) == REACTION_WARN);
+    if (f->move_reply == DEPARTURE_NO_STANDBY && f->is_drained && may_stop) {
+        return f->forced_move_reply ? state_for_reply(f, f->forced_move_reply) : DEPARTURE_INSIST;
     }
-    return state_for_reply(f, f->reply);
+    return state_for_reply(f, f->move_reply);
 }
 
 /* Returns true if the lock follows the leader and therefore needs no move request. A maintenance
  * hands over the leadership last, and the candidate on the new leader then asks for the lock by
  * itself. */
-static bool is_left_to_leader(const struct departure_facts *f)
+static bool moves_with_leadership(const struct lock_move_facts *f)
 {
-    return f->step == PLANNED_MAINTAIN && f->follows_leader && f->is_drained && !f->is_paused &&
-           !f->is_stuck && (f->leads || f->leader_stands_by);
+    return f->operation == PLANNED_MAINTAIN && f->follows_leader && f->is_drained &&
+           !f->is_paused && !f->is_stuck && (f->member_leads || f->leader_has_standby);
 }
 
-static enum departure_state next_for_holder(struct departure *d, const struct departure_facts *f)
+static enum lock_move_state next_state_for_holder(struct lock_move_progress *d,
+                                                  const struct lock_move_facts *f)
 {
-    if (is_left_to_leader(f)) {
-        return f->leads ? DEPARTURE_FOLLOWS : DEPARTURE_STOPPING;
+    if (moves_with_leadership(f)) {
+        return f->member_leads ? DEPARTURE_FOLLOWS : DEPARTURE_STOPPING;
     }
-    const enum departure_state state = f->can_ask ? request_move(d, f) : DEPARTURE_HELD;
+    const enum lock_move_state state = f->can_request_move ? request_move(d, f) : DEPARTURE_HELD;
 
     return state < DEPARTURE_STATES && f->is_stuck ? DEPARTURE_STUCK : state;
 }
@@ -62,71 +64,76 @@ static enum departure_state next_for_holder(struct departure *d, const struct de
 /* Has raftd skip the waiting candidate of a member that is being removed, and returns the request
  * or the resulting state. A removal does not wait until the candidate leaves, and skips it only
  * once, so that a candidate that is still listed cannot hold up the removal. */
-static enum departure_state skip_waiter(struct departure *d, const struct departure_facts *f)
+static enum lock_move_state skip_waiter(struct lock_move_progress *d,
+                                        const struct lock_move_facts *f)
 {
-    if (d->was_skipped || (!f->can_ask && !f->is_drained)) {
+    if (d->waiters_were_skipped || (!f->can_request_move && !f->is_drained)) {
         return DEPARTURE_LEFT;
     }
-    if (!f->reply) {
+    if (!f->move_reply) {
         return DEPARTURE_ASK;
     }
-    d->was_skipped = f->reply == DEPARTURE_AGREED && f->is_drained;
-    return f->reply == DEPARTURE_AGREED       ? DEPARTURE_LEFT
-           : f->reply == DEPARTURE_NO_STANDBY ? DEPARTURE_HELD
-                                              : DEPARTURE_LEAVING;
+    d->waiters_were_skipped = f->move_reply == DEPARTURE_AGREED && f->is_drained;
+    return f->move_reply == DEPARTURE_AGREED       ? DEPARTURE_LEFT
+           : f->move_reply == DEPARTURE_NO_STANDBY ? DEPARTURE_HELD
+                                                   : DEPARTURE_LEAVING;
 }
 
-static enum departure_state next_for_waiter(struct departure *d, const struct departure_facts *f)
+static enum lock_move_state next_state_for_waiter(struct lock_move_progress *d,
+                                                  const struct lock_move_facts *f)
 {
-    if (f->step == PLANNED_REMOVE) {
+    if (f->operation == PLANNED_REMOVE) {
         return skip_waiter(d, f);
     }
-    if (!f->is_drained || !f->has_noticed) {
+    if (!f->is_drained || !f->has_noticed_drain) {
         return DEPARTURE_LEAVING;
     }
-    return f->step == PLANNED_MAINTAIN ? DEPARTURE_STAYS : DEPARTURE_WAITING;
+    return f->operation == PLANNED_MAINTAIN ? DEPARTURE_STAYS : DEPARTURE_WAITING;
 }
 
 /* ---- On the other members ---- */
 
 /* Records the lock's new holder, and whether its member has had the lock before. Standbys that fail
  * slowly take turns, so the lock is never free, and only a repeated holder reveals the failure. */
-static void record_successor(struct departure *d, const struct departure_facts *f)
+static void record_successor(struct lock_move_progress *d, const struct lock_move_facts *f)
 {
-    d->fence = f->fence;
-    d->runs_since = 0;
-    d->is_second_try = false;
+    d->successor_fence = f->fence;
+    d->successor_runs_since = 0;
+    d->is_repeat_successor = false;
     for (uint32_t i = 0; i < d->tried_count; i++) {
-        d->is_second_try |= d->tried[i] == f->holder;
+        d->is_repeat_successor |= d->tried_members[i] == f->holder;
     }
-    if (!d->is_second_try && d->tried_count < DEPARTURE_SUCCESSORS_MAX) {
-        d->tried[d->tried_count++] = f->holder;
+    if (!d->is_repeat_successor && d->tried_count < DEPARTURE_SUCCESSORS_MAX) {
+        d->tried_members[d->tried_count++] = f->holder;
     }
 }
 
-static bool needs_proof(const struct departure *d, const struct departure_facts *f)
+static bool needs_min_uptime(const struct lock_move_progress *d, const struct lock_move_facts *f)
 {
-    return f->step == PLANNED_MAINTAIN && d->had_standby && !d->is_job;
+    return f->operation == PLANNED_MAINTAIN && d->had_standby && !d->is_job;
 }
 
-static enum departure_state next_for_successor(struct departure *d, const struct departure_facts *f)
+static enum lock_move_state next_state_for_successor(struct lock_move_progress *d,
+                                                     const struct lock_move_facts *f)
 {
-    rd_assert(d->was_held && f->now && d->runs_since <= f->now);
-    if (f->fence != d->fence) {
+    rd_assert(d->member_held_lock && f->now && d->successor_runs_since <= f->now);
+    if (f->fence != d->successor_fence) {
         record_successor(d, f);
     }
-    const bool runs = !f->is_starting && !(needs_proof(d, f) && f->is_stopping);
+    const bool runs = !f->is_starting && !(needs_min_uptime(d, f) && f->is_stopping);
 
-    d->runs_since = !runs ? 0 : d->runs_since ? d->runs_since : f->now;
-    if (runs && (!needs_proof(d, f) || f->now >= d->runs_since + f->proof_ms)) {
+    d->successor_runs_since = !runs                     ? 0
+                              : d->successor_runs_since ? d->successor_runs_since
+                                                        : f->now;
+    if (runs && (!needs_min_uptime(d, f) || f->now >= d->successor_runs_since + f->min_uptime_ms)) {
         d->tried_count = 0;
-        d->is_second_try = false;
+        d->is_repeat_successor = false;
         return DEPARTURE_MOVED;
     }
-    if (f->is_failing) {
+    if (f->holder_keeps_failing) {
         return DEPARTURE_LAST_RESORT;
     }
-    if (d->is_second_try || (needs_proof(d, f) && f->is_stuck)) {
+    if (d->is_repeat_successor || (needs_min_uptime(d, f) && f->is_stuck)) {
         return DEPARTURE_FAILS;
     }
     return f->is_starting ? DEPARTURE_STARTING : DEPARTURE_PROVING;
@@ -134,17 +141,17 @@ static enum departure_state next_for_successor(struct departure *d, const struct
 
 /* Returns the state of a lock that has left the departing member, or a request for the last
  * holder's ending. A lock that `pause --stop` keeps free does not count as lost. */
-static enum departure_state next_for_moved_lock(struct departure *d,
-                                                const struct departure_facts *f)
+static enum lock_move_state next_state_for_moved_lock(struct lock_move_progress *d,
+                                                      const struct lock_move_facts *f)
 {
-    if (needs_proof(d, f) && !f->is_service && (!f->fence || f->fence != d->fence)) {
-        if (!f->ending) {
+    if (needs_min_uptime(d, f) && !f->is_service && (!f->fence || f->fence != d->successor_fence)) {
+        if (!f->how_holder_ended) {
             return DEPARTURE_INQUIRE;
         }
-        d->is_job = f->ending == DEPARTURE_AGREED;
+        d->is_job = f->how_holder_ended == DEPARTURE_AGREED;
     }
     if (f->fence) {
-        return next_for_successor(d, f);
+        return next_state_for_successor(d, f);
     }
     return d->had_standby && !d->is_job && !f->is_paused ? DEPARTURE_LOST : DEPARTURE_LEFT;
 }
@@ -153,46 +160,48 @@ static enum departure_state next_for_moved_lock(struct departure *d,
  * may still be needed. An earlier attempt may have moved the lock to hosts on which it fails in
  * turns. A holder that is flagged as failing has ended those turns, so a wait would show nothing
  * new. */
-static bool is_holder_unproven(const struct departure *d, const struct departure_facts *f)
+static bool is_holder_too_new(const struct lock_move_progress *d, const struct lock_move_facts *f)
 {
-    const bool stands_by = !d->was_held && !f->holds && !(f->is_drained && f->waits);
-    const bool is_harmless =
-        f->ending == DEPARTURE_IS_FIRST || (f->ending == DEPARTURE_AGREED && !f->is_service);
+    const bool stands_by =
+        !d->member_held_lock && !f->member_holds && !(f->is_drained && f->member_waits);
+    const bool is_harmless = f->how_holder_ended == DEPARTURE_IS_FIRST ||
+                             (f->how_holder_ended == DEPARTURE_AGREED && !f->is_service);
 
-    return f->step == PLANNED_MAINTAIN && stands_by && (f->is_young || f->is_starting) &&
-           !f->is_paused && !f->is_failing && !is_harmless;
+    return f->operation == PLANNED_MAINTAIN && stands_by && (f->is_holder_new || f->is_starting) &&
+           !f->is_paused && !f->holder_keeps_failing && !is_harmless;
 }
 
-enum departure_state departure_next(struct departure *d, const struct departure_facts *f)
+enum lock_move_state departure_next_state(struct lock_move_progress *d,
+                                          const struct lock_move_facts *f)
 {
-    if (is_holder_unproven(d, f)) {
-        return f->ending ? DEPARTURE_UNPROVEN : DEPARTURE_INQUIRE;
+    if (is_holder_too_new(d, f)) {
+        return f->how_holder_ended ? DEPARTURE_UNPROVEN : DEPARTURE_INQUIRE;
     }
-    const enum departure_state here = f->holds   ? next_for_holder(d, f)
-                                      : f->waits ? next_for_waiter(d, f)
-                                                 : DEPARTURE_LEFT;
-    const bool has_moved = d->was_held && !f->holds;
+    const enum lock_move_state here = f->member_holds   ? next_state_for_holder(d, f)
+                                      : f->member_waits ? next_state_for_waiter(d, f)
+                                                        : DEPARTURE_LEFT;
+    const bool has_moved = d->member_held_lock && !f->member_holds;
 
     if (!has_moved || (here != DEPARTURE_LEFT && here != DEPARTURE_STAYS)) {
         return here;
     }
-    const enum departure_state there = next_for_moved_lock(d, f);
+    const enum lock_move_state there = next_state_for_moved_lock(d, f);
     return here == DEPARTURE_STAYS && there == DEPARTURE_MOVED ? here : there;
 }
 
-bool departure_accepts_stop(const struct departure *d, enum departure_state state,
-                            const struct departure_facts *f)
+bool departure_may_stop_service(const struct lock_move_progress *d, enum lock_move_state state,
+                                const struct lock_move_facts *f)
 {
-    return f->stops_services && !f->is_paused &&
+    return f->may_stop_services && !f->is_paused &&
            (state == DEPARTURE_ALONE || (state == DEPARTURE_HELD && d->lacks_standby));
 }
 
 /* Returns true if the lock's service has nowhere to run without the departing member. That includes
  * a service that has moved, if no standby could keep it running. */
-bool departure_strands_service(const struct departure *d, enum departure_state state,
-                               const struct departure_facts *f)
+bool departure_strands_service(const struct lock_move_progress *d, enum lock_move_state state,
+                               const struct lock_move_facts *f)
 {
-    if (!f->holds) {
+    if (!f->member_holds) {
         return f->is_service && (state == DEPARTURE_LOST || state == DEPARTURE_FAILS ||
                                  state == DEPARTURE_LAST_RESORT);
     }

@@ -20,43 +20,43 @@ enum maintenance_phase {
     MAINTENANCE_RETURNING,
 };
 
-enum maintenance_permit { MAINTENANCE_FREE, MAINTENANCE_OWN, MAINTENANCE_TAKEN };
+enum permit_ownership { MAINTENANCE_FREE, MAINTENANCE_OWN, MAINTENANCE_TAKEN };
 /* Whether the other voters could commit writes without this member. */
-enum maintenance_quorum { MAINTENANCE_NEEDED, MAINTENANCE_UNCONFIRMED, MAINTENANCE_SPARE };
+enum quorum_without_member { MAINTENANCE_NEEDED, MAINTENANCE_UNCONFIRMED, MAINTENANCE_SPARE };
 /* The worst state among the locks of this member. A lock that cannot move is an obstacle
  * instead. */
-enum maintenance_locks { MAINTENANCE_CLEAR, MAINTENANCE_MOVING, MAINTENANCE_LOST };
+enum maintenance_lock_state { MAINTENANCE_CLEAR, MAINTENANCE_MOVING, MAINTENANCE_LOST };
 
 struct maintenance_facts {
-    bool is_late;    /* --wait-timeout has passed, or --timeout while services are taken back */
-    bool is_overdue; /* --wait-timeout also ends an attempt that has begun */
-    bool must_end;   /* after a signal, or a permanent error */
-    bool succeeded;  /* the last action succeeded */
-    bool was_killed; /* the last action's program was killed */
-    bool shuts_down; /* a shutdown of the host is scheduled or under way */
-    bool is_down;    /* the local raftd does not answer */
-    bool is_drained; /* false if raftd does not answer */
+    bool has_timed_out; /* --wait-timeout has passed, or --timeout while services are taken back */
+    bool attempt_expired;    /* --wait-timeout also ends an attempt that has begun */
+    bool must_abort;         /* after a signal, or a permanent error */
+    bool last_action_ok;     /* the last action succeeded */
+    bool program_was_killed; /* the last action's program was killed */
+    bool host_shuts_down;    /* a shutdown of the host is scheduled or under way */
+    bool raftd_is_down;      /* the local raftd does not answer */
+    bool is_drained;         /* false if raftd does not answer */
     bool
         is_check_old; /* seconds have passed since the standing checks, or on the way back since --check */
-    bool lacks_peers;        /* this member is one of fewer than three voters */
-    uint32_t risks;          /* the result of quorum_risks_of_stop() */
-    bool has_awaited_steady; /* OBSTACLE_UNSTEADY was first found 5 minutes ago */
+    bool has_few_voters;        /* this member is one of fewer than three voters */
+    uint32_t quorum_risks;      /* the result of quorum_risks_of_stop() */
+    bool unsteady_wait_expired; /* OBSTACLE_UNSTEADY was first found 5 minutes ago */
 
-    bool is_current; /* a linearizable read has succeeded. Otherwise the rest is not known */
-    bool can_write, leads;
-    bool other_is_drained;       /* another member has a drained candidate */
-    bool is_in_queues;           /* this member is back in all lock queues that the record names */
-    bool has_successor;          /* another voter has one of this member's applications */
-    enum exec_proof_result exec; /* the state of those applications, from duties.h */
-    enum maintenance_permit permit;
-    enum maintenance_quorum quorum;
-    enum maintenance_locks locks;
+    bool is_up_to_date; /* a linearizable read has succeeded. Otherwise the rest is not known */
+    bool can_write, is_leader;
+    bool other_is_drained;     /* another member has a drained candidate */
+    bool rejoined_lock_queues; /* this member is back in all lock queues that the record names */
+    bool has_successor;        /* another voter has one of this member's applications */
+    enum exec_stability_result exec_stability; /* the state of those applications, from duties.h */
+    enum permit_ownership permit;
+    enum quorum_without_member quorum;
+    enum maintenance_lock_state worst_lock_state;
     /* from the locks and applications, and after the slow checks also from the host */
     uint32_t obstacles;
     bool lacks_clients; /* set by the slow checks; see absence.h */
 };
 
-enum maintenance_act {
+enum maintenance_action {
     MAINTENANCE_POLL, /* poll again at once */
     /* Actions that wait */
     MAINTENANCE_AWAIT_RAFTD,
@@ -104,19 +104,20 @@ struct maintenance {
     bool was_drained;   /* the member was drained before the maintenance. In the record */
     bool survives_boot; /* a boot does not end the maintenance. In the record */
     bool is_manual;     /* only undrain ends the maintenance. In the record */
-    bool is_untouched;  /* no work has begun in this maintenance. In the record */
+    bool no_work_yet;   /* no work has begun in this maintenance. In the record */
 
     enum maintenance_phase phase;
-    enum maintenance_act last;
-    bool has_handed_over, is_confirmed, has_run, has_passed_check;
+    enum maintenance_action last_action;
+    bool has_handed_over, quorum_confirmed, command_ran, has_passed_check;
     /* an old check was repeated since the last wait; keeps slow steps from causing a loop */
     bool has_rechecked;
-    bool tries_exec;   /* the application is tried here, because it has failed on the leader */
-    bool waives_exec;  /* the application has failed here too */
-    bool lacks_reboot; /* systemd has refused the reboot */
+    bool tries_app_here; /* the application is tried here, because it has failed on the leader */
+    bool app_failed_here_too; /* the application has failed here too */
+    bool reboot_failed;       /* systemd has refused the reboot */
 };
 
-enum maintenance_act maintenance_next(struct maintenance *m, const struct maintenance_facts *f);
+enum maintenance_action maintenance_next_action(struct maintenance *m,
+                                                const struct maintenance_facts *f);
 /* Returns true if the next action depends on the facts that are slow to collect, such as the host's
  * checks. */
 bool maintenance_needs_slow_checks(struct maintenance m, const struct maintenance_facts *f);
@@ -127,6 +128,6 @@ uint32_t maintenance_obstacles(const struct maintenance *m, const struct mainten
 bool maintenance_has_ended(const struct maintenance_facts *f);
 /* Prepares to finish a maintenance whose record was found when raftd started. Returns false if
  * there is nothing to do. */
-bool maintenance_after_boot(struct maintenance *m, bool is_new_boot);
+bool maintenance_resume_at_boot(struct maintenance *m, bool is_new_boot);
 
 #endif

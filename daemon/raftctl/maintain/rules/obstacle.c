@@ -8,8 +8,8 @@
 /* clang-format off */
 static const struct {
     const char *name;
-    enum reaction reactions[PLANNED_STEPS];
-    enum reaction despite_force; /* --force does not turn this reaction into a warning */
+    enum obstacle_response reactions[PLANNED_STEPS];
+    enum obstacle_response unforceable_reaction; /* --force does not turn this reaction into a warning */
 } rows[OBSTACLES] = {
     /*                                          maintain drain   remove  demote   firm */
     [OBSTACLE_FEW_VOTERS]   = {"few_voters",   {REFUSE,  NONE,   NONE,   NONE},   NONE},
@@ -42,17 +42,19 @@ static const struct {
 };
 /* clang-format on */
 
-enum reaction obstacle_reaction(enum obstacle obstacle, enum planned_step step, bool force)
+enum obstacle_response obstacle_reaction(enum obstacle obstacle, enum planned_operation step,
+                                         bool force)
 {
-    const enum reaction reaction = rows[obstacle].reactions[step];
+    const enum obstacle_response reaction = rows[obstacle].reactions[step];
 
-    return force && reaction > WARN && reaction != rows[obstacle].despite_force ? WARN : reaction;
+    return force && reaction > WARN && reaction != rows[obstacle].unforceable_reaction ? WARN
+                                                                                       : reaction;
 }
 
-enum obstacle obstacle_first(uint32_t set, enum planned_step step, bool force)
+enum obstacle obstacle_first_blocking(uint32_t set, enum planned_operation step, bool force)
 {
     for (enum obstacle o = OBSTACLE_NONE; o < OBSTACLES; o++) {
-        if (obstacle_is_in(set, o) && obstacle_reaction(o, step, force) > WARN) {
+        if (obstacle_is_in_set(set, o) && obstacle_reaction(o, step, force) > WARN) {
             return o;
         }
     }

@@ -7,7 +7,7 @@
 
 #include <stdint.h>
 
-enum planned_step {
+enum planned_operation {
     PLANNED_MAINTAIN,
     PLANNED_DRAIN,
     PLANNED_REMOVE,
@@ -47,22 +47,23 @@ enum obstacle { /* of several, the first one is reported */
                 OBSTACLES,
 };
 
-enum reaction { REACTION_NONE, REACTION_WARN, REACTION_WAIT, REACTION_REFUSE };
+enum obstacle_response { REACTION_NONE, REACTION_WARN, REACTION_WAIT, REACTION_REFUSE };
 
 /* Returns the obstacle's bit for a set of obstacles if `is_there` is true, and otherwise 0. */
-static inline uint32_t obstacle_if(bool is_there, enum obstacle obstacle)
+static inline uint32_t obstacle_bit_if(bool is_there, enum obstacle obstacle)
 {
     return is_there && obstacle ? 1U << obstacle : 0;
 }
 
-static inline bool obstacle_is_in(uint32_t set, enum obstacle obstacle)
+static inline bool obstacle_is_in_set(uint32_t set, enum obstacle obstacle)
 {
     return set & 1U << obstacle;
 }
 
-enum reaction obstacle_reaction(enum obstacle obstacle, enum planned_step step, bool force);
+enum obstacle_response obstacle_reaction(enum obstacle obstacle, enum planned_operation step,
+                                         bool force);
 /* Returns the first obstacle in the set that makes the step wait or refuse, or OBSTACLE_NONE. */
-enum obstacle obstacle_first(uint32_t set, enum planned_step step, bool force);
+enum obstacle obstacle_first_blocking(uint32_t set, enum planned_operation step, bool force);
 const char *obstacle_name(enum obstacle obstacle); /* the name in JSON output */
 
 #endif

@@ -11,40 +11,45 @@
  * reload of systemd, because a related unit can change when systemd loads or forgets a unit. */
 void discovery_restart(const struct unit_step *x, bool has_reloaded)
 {
-    struct unit_discovery *v = &x->a->discovery;
+    struct unit_discovery *v = &x->machine->discovery;
 
-    UNIT_GROUP_EACH (x->t, s) {
+    UNIT_GROUP_EACH (x->group, s) {
         s->needs_poll = s->name[0];
         s->is_in_poll = false;
-        v->ordered =
-            unit_group_is_named(x->t, s) && !s->is_ordered && !x->a->action ? 0 : v->ordered;
+        v->ordered_unit_count = unit_group_is_configured(x->group, s) && !s->is_order_known &&
+                                        !x->machine->running_action
+                                    ? 0
+                                    : v->ordered_unit_count;
     }
-    x->t->is_full = false;
-    v->sought = 0;
-    v->at = x->now;
-    x->a->is_polling = false;
-    x->a->start_poll.at = x->now;
+    x->group->is_full = false;
+    v->searched_version = 0;
+    v->restarted_at = x->now;
+    x->machine->is_polling = false;
+    x->machine->poll_schedule.at = x->now;
     if (has_reloaded) {
-        v->gated = v->ordered = 0;
-        x->a->action = x->a->action == UNIT_ACTION_LIST_EARLIER ? UNIT_ACTION_NONE : x->a->action;
+        v->gates_written_version = v->ordered_unit_count = 0;
+        x->machine->running_action = x->machine->running_action == UNIT_ACTION_LIST_EARLIER
+                                         ? UNIT_ACTION_NONE
+                                         : x->machine->running_action;
     }
 }
 
 bool discovery_find_companions(const struct unit_step *x)
 {
-    const struct unit_machine *a = x->a;
-    const bool is_endless = a->rounds >= ROUNDS_MAX && a->phase != UNIT_PHASE_STOPPING;
+    const struct unit_machine *a = x->machine;
+    const bool is_endless = a->discovery_rounds >= ROUNDS_MAX && a->phase != UNIT_PHASE_STOPPING;
 
-    if (a->action || !a->is_fresh || (!unit_group_is_complete(x->t) && !is_endless)) {
+    if (a->running_action || !a->is_poll_current ||
+        (!unit_group_is_fully_polled(x->group) && !is_endless)) {
         return false;
     }
-    if (!unit_machine_knows_group(a)) {
+    if (!unit_machine_found_all_units(a)) {
         unit_step_begin_action(x, UNIT_ACTION_FIND_COMPANIONS);
     }
-    return !a->action;
+    return !a->running_action;
 }
 
-static uint64_t hash_of_groups(const struct unit_group *t)
+static uint64_t hash_of_cgroups(const struct unit_group *t)
 {
     uint64_t hash = 0;
 
@@ -60,22 +65,22 @@ static uint64_t hash_of_groups(const struct unit_group *t)
 
 void discovery_list_cgroups(const struct unit_step *x)
 {
-    const uint64_t hash = hash_of_groups(x->t);
+    const uint64_t hash = hash_of_cgroups(x->group);
 
-    if (x->a->discovery.listed != hash) {
-        x->a->discovery.listed = hash;
+    if (x->machine->discovery.listed_cgroups_hash != hash) {
+        x->machine->discovery.listed_cgroups_hash = hash;
         unit_step_add_action(x, UNIT_ACTION_LIST_CGROUPS);
     }
 }
 
 /* Issues the next pending warning about a unit, at most one in each step. Returns true if there was
  * one. */
-static bool warn(const struct unit_step *x)
+static bool emit_next_unit_warning(const struct unit_step *x)
 {
-    UNIT_GROUP_EACH (x->t, s) {
-        if (!s->was_warned && s->is_read &&
-            (unit_group_find_warning(x->t, s, x->out->warning) ||
-             order_warns(x->t, s, x->out->warning))) {
+    UNIT_GROUP_EACH (x->group, s) {
+        if (!s->was_warned && s->has_properties &&
+            (unit_group_find_warning(x->group, s, x->actions->warning) ||
+             order_find_conflict_warning(x->group, s, x->actions->warning))) {
             s->was_warned = true;
             unit_step_add_action(x, UNIT_ACTION_WARN);
             return true;
@@ -96,71 +101,75 @@ static bool lacks_a_gate(const struct unit_group *t)
 
 /* Writes the gates of the named units first, because they must not start during the slow search for
  * companions. Returns false if it has begun an action. */
-static bool gate_named(const struct unit_step *x)
+static bool write_gates_of_named_units(const struct unit_step *x)
 {
-    struct unit_machine *a = x->a;
+    struct unit_machine *a = x->machine;
     bool lacks = false;
 
-    if (a->action || !a->is_fresh || a->settings.is_dry) {
+    if (a->running_action || !a->is_poll_current || a->settings.is_dry_run) {
         return true;
     }
     if (a->discovery.needs_reload) {
         unit_step_begin_action(x, UNIT_ACTION_RELOAD);
     } else if (!a->discovery.has_begun) {
         a->discovery.has_begun = true;
-        UNIT_GROUP_EACH (x->t, s) {
-            s->is_picked = unit_group_is_named(x->t, s) && s->is_guarded && !s->unit.has_gate;
-            lacks |= s->is_picked;
+        UNIT_GROUP_EACH (x->group, s) {
+            s->is_action_target =
+                unit_group_is_configured(x->group, s) && s->is_guarded && !s->unit.has_gate;
+            lacks |= s->is_action_target;
         }
     }
     if (lacks) {
         unit_step_begin_action(x, UNIT_ACTION_WRITE_GATES);
     }
-    return !a->action;
+    return !a->running_action;
 }
 
 bool discovery_update_gates(const struct unit_step *x)
 {
-    struct unit_discovery *v = &x->a->discovery;
+    struct unit_discovery *v = &x->machine->discovery;
 
-    if (!gate_named(x) || !discovery_find_companions(x)) {
+    if (!write_gates_of_named_units(x) || !discovery_find_companions(x)) {
         return false;
     }
-    if (x->t->named > 1 && v->ordered < x->t->named) {
-        unit_step_pick(x, &x->t->slots[v->ordered]);
+    if (x->group->named_count > 1 && v->ordered_unit_count < x->group->named_count) {
+        unit_step_select_one_unit(x, &x->group->slots[v->ordered_unit_count]);
         unit_step_begin_action(x, UNIT_ACTION_LIST_EARLIER);
-    } else if (v->gated != 1 + x->t->version) {
-        order_plan(x->t);
-        needs_plan(x->t);
-        UNIT_GROUP_EACH (x->t, s) {
-            s->is_picked = unit_slot_needs_gate(s);
+    } else if (v->gates_written_version != 1 + x->group->version) {
+        order_plan(x->group);
+        needs_compute_prerequisites(x->group);
+        UNIT_GROUP_EACH (x->group, s) {
+            s->is_action_target = unit_slot_needs_gate(s);
         }
         unit_step_begin_action(x, UNIT_ACTION_WRITE_GATES);
-    } else if (!x->a->settings.is_dry && v->reloaded != 1 + x->t->version && lacks_a_gate(x->t)) {
+    } else if (!x->machine->settings.is_dry_run && v->reloaded_version != 1 + x->group->version &&
+               lacks_a_gate(x->group)) {
         unit_step_begin_action(x, UNIT_ACTION_RELOAD);
     }
-    return !x->a->action && !warn(x);
+    return !x->machine->running_action && !emit_next_unit_warning(x);
 }
 
 void discovery_handle_result(const struct unit_step *x, enum unit_action action)
 {
-    struct unit_discovery *v = &x->a->discovery;
-    const struct unit_event *in = x->in;
+    struct unit_discovery *v = &x->machine->discovery;
+    const struct unit_event *in = x->event;
 
     if (action == UNIT_ACTION_FIND_COMPANIONS) {
-        v->sought = 1 + x->t->version;
+        v->searched_version = 1 + x->group->version;
     } else if (action == UNIT_ACTION_LIST_EARLIER) {
-        order_read(x->t, &x->t->slots[v->ordered++], in->has_failed ? NULL : in->text);
-        v->gated = 0;
+        order_parse_earlier_units(x->group, &x->group->slots[v->ordered_unit_count++],
+                                  in->has_failed ? NULL : in->output);
+        v->gates_written_version = 0;
     } else if (action == UNIT_ACTION_WRITE_GATES) {
-        v->gated = unit_machine_knows_group(x->a) ? 1 + x->t->version : 0;
-        v->needs_reload |= in->has_changed;
-        v->is_foreign = in->is_foreign;
-        STEP_PRINT(v->trouble, "%s", in->has_failed ? in->text : "");
+        v->gates_written_version =
+            unit_machine_found_all_units(x->machine) ? 1 + x->group->version : 0;
+        v->needs_reload |= in->have_gates_changed;
+        v->is_owned_by_other_lock = in->is_owned_by_other_lock;
+        STEP_PRINT(v->gate_write_error, "%s", in->has_failed ? in->output : "");
     } else {
         v->needs_reload &= in->has_failed;
-        v->reloaded = in->has_failed ? 0 : 1 + x->t->version;
+        v->reloaded_version = in->has_failed ? 0 : 1 + x->group->version;
         unit_step_discard_poll(x);
-        x->a->start_poll.at = x->now + (in->has_failed ? POLL_MS : 0);
+        x->machine->poll_schedule.at = x->now + (in->has_failed ? POLL_MS : 0);
     }
 }

@@ -4,7 +4,7 @@
 
 enum { GAP_MS = 2000 }; /* zypper starts one rpm for each package */
 
-static bool is_of_any_package(enum installation_kind kind)
+static bool is_other_or_unknown_package(enum installation_kind kind)
 {
     return kind == INSTALLATION_OF_OTHERS || kind == INSTALLATION_OF_UNKNOWN;
 }
@@ -12,21 +12,22 @@ static bool is_of_any_package(enum installation_kind kind)
 void installation_update(struct installation *i, const struct package_state *packages, mono_ms now)
 {
     if (!packages->kind && i->packages.kind == INSTALLATION_OF_UNKNOWN &&
-        now < i->seen_at + GAP_MS) {
+        now < i->last_seen_at + GAP_MS) {
         return;
     }
-    i->since = packages->kind == i->packages.kind ? i->since : now;
-    i->seen_at = now;
+    i->first_seen_at = packages->kind == i->packages.kind ? i->first_seen_at : now;
+    i->last_seen_at = now;
     i->packages = *packages;
-    i->has_stopped &= is_of_any_package(packages->kind) || packages->kind == INSTALLATION_OF_UNITS;
+    i->has_unit_stopped &=
+        is_other_or_unknown_package(packages->kind) || packages->kind == INSTALLATION_OF_UNITS;
 }
 
 /* Records that a unit has stopped during an installation of other or unknown packages, which then
  * has to be waited for. If a package of the units explains the stop, the other packages need not be
  * waited for. */
-void installation_record_stop(struct installation *i)
+void installation_note_unit_stop(struct installation *i)
 {
-    i->has_stopped |= is_of_any_package(i->packages.kind);
+    i->has_unit_stopped |= is_other_or_unknown_package(i->packages.kind);
 }
 
 bool installation_blocks_start(const struct installation *i, mono_ms now, char why[UNIT_WHY_SIZE])
@@ -34,20 +35,23 @@ bool installation_blocks_start(const struct installation *i, mono_ms now, char w
     const struct package_state *s = &i->packages;
 
     if (s->kind == INSTALLATION_BROKEN) {
-        step_print(why, UNIT_WHY_SIZE, "%s has left %s half installed. Install that package again",
-                   s->manager, s->package);
+        step_format_text(why, UNIT_WHY_SIZE,
+                         "%s has left %s half installed. Install that package again",
+                         s->package_manager_name, s->package);
         return true;
     }
     if (s->kind == INSTALLATION_OF_UNITS) {
-        step_print(why, UNIT_WHY_SIZE, "%s is installing %s", s->manager, s->package);
+        step_format_text(why, UNIT_WHY_SIZE, "%s is installing %s", s->package_manager_name,
+                         s->package);
         return true;
     }
     if (s->kind == INSTALLATION_UNPACKED) {
-        step_print(why, UNIT_WHY_SIZE, "%s is not configured. Run dpkg --configure -a", s->package);
+        step_format_text(why, UNIT_WHY_SIZE, "%s is not configured. Run dpkg --configure -a",
+                         s->package);
     } else if (s->kind) {
-        step_print(why, UNIT_WHY_SIZE, "%s is installing packages%s", s->manager,
-                   i->has_stopped ? ", and a unit has stopped meanwhile" : "");
+        step_format_text(why, UNIT_WHY_SIZE, "%s is installing packages%s", s->package_manager_name,
+                         i->has_unit_stopped ? ", and a unit has stopped meanwhile" : "");
     }
     const bool may_concern = s->kind == INSTALLATION_UNPACKED || s->kind == INSTALLATION_OF_UNKNOWN;
-    return i->has_stopped || (may_concern && now < i->since + INSTALLATION_TIMEOUT_MS);
+    return i->has_unit_stopped || (may_concern && now < i->first_seen_at + INSTALLATION_TIMEOUT_MS);
 }

@@ -23,18 +23,19 @@ enum installation_kind { /* if several apply, the highest value wins */
 
 struct package_state {
     enum installation_kind kind;
-    const char *manager; /* the package manager's name; a constant */
+    const char *package_manager_name; /* the package manager's name; a constant */
     char package[96];
 };
 
 struct installation {
     struct package_state packages;
-    mono_ms since, seen_at; /* when this kind was first and last seen */
-    bool has_stopped; /* a unit has stopped meanwhile, so the installation concerns the units */
+    mono_ms first_seen_at, last_seen_at; /* when this kind was first and last seen */
+    bool
+        has_unit_stopped; /* a unit has stopped meanwhile, so the installation concerns the units */
 };
 
 void installation_update(struct installation *i, const struct package_state *packages, mono_ms now);
-void installation_record_stop(struct installation *i); /* a unit has stopped unexpectedly */
+void installation_note_unit_stop(struct installation *i); /* a unit has stopped unexpectedly */
 bool installation_blocks_start(const struct installation *i, mono_ms now, char why[UNIT_WHY_SIZE]);
 
 #endif

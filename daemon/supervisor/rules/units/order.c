@@ -9,7 +9,7 @@
 
 /* ---- For systemd's own starts and stops. The bit after the named units is for raftd-lock@ ---- */
 
-static bool lists(const char *list, const char *name)
+static bool list_contains_name(const char *list, const char *name)
 {
     for (const char *at = strstr(list, name); at; at = strstr(at + 1, name)) {
         const char end = at[strlen(name)];
@@ -23,36 +23,38 @@ static bool lists(const char *list, const char *name)
 
 /* Returns true if the unit is in systemd's `list` of earlier units, or is ordered before a unit in
  * it. The list lacks a unit that is not loaded and has only its own Before=. */
-static bool is_listed(const struct unit *u, const char *list)
+static bool is_in_earlier_list(const struct unit *u, const char *list)
 {
     for (struct unit_relation relation = {0}; unit_next_relation(u, &relation);) {
-        if (relation.from & RELATION_AFTER && lists(list, relation.other)) {
+        if (relation.relations_from_other & RELATION_AFTER &&
+            list_contains_name(list, relation.other)) {
             return true;
         }
     }
-    return lists(list, u->id);
+    return list_contains_name(list, u->id);
 }
 
-void order_read(struct unit_group *t, struct unit_slot *s, const char *list)
+void order_parse_earlier_units(struct unit_group *t, struct unit_slot *s, const char *list)
 {
     char own[UNIT_PATH_SIZE];
 
-    STEP_PRINT(own, "raftd-lock@%s.service", t->host.lock);
+    STEP_PRINT(own, "raftd-lock@%s.service", t->host.lock_name);
     if (!list) { /* what was known is better than no order */
-        s->earlier = s->is_ordered ? s->earlier : ~0U;
-        s->is_ordered = false;
+        s->systemd_after_mask = s->is_order_known ? s->systemd_after_mask : ~0U;
+        s->is_order_known = false;
         return;
     }
-    s->is_ordered = true;
-    s->earlier = lists(list, own) ? BIT(t->named) : 0;
-    for (uint32_t i = 0; i < t->named; i++) {
-        s->earlier |= is_listed(&t->slots[i].unit, list) ? BIT(i) : 0;
+    s->is_order_known = true;
+    s->systemd_after_mask = list_contains_name(list, own) ? BIT(t->named_count) : 0;
+    for (uint32_t i = 0; i < t->named_count; i++) {
+        s->systemd_after_mask |= is_in_earlier_list(&t->slots[i].unit, list) ? BIT(i) : 0;
     }
 }
 
 /* Orders the unit `second` after the unit `first` in the transitive bit sets `earlier`. Returns
  * false, and changes nothing, if that would make a cycle. */
-static bool put_after(uint32_t *earlier, uint32_t count, uint32_t second, uint32_t first)
+static bool add_order_unless_cycle(uint32_t *earlier, uint32_t count, uint32_t second,
+                                   uint32_t first)
 {
     if (earlier[first] & BIT(second)) {
         return false;
@@ -73,32 +75,37 @@ void order_plan(struct unit_group *t)
     uint32_t earlier[UNIT_GROUP_NAMED_MAX] = {0};
     bool is_whole = true, follows_lock = false;
 
-    for (uint32_t i = 0; i < t->named; i++) {
-        earlier[i] = t->slots[i].earlier;
-        follows_lock |= (earlier[i] & BIT(t->named)) != 0;
+    for (uint32_t i = 0; i < t->named_count; i++) {
+        earlier[i] = t->slots[i].systemd_after_mask;
+        follows_lock |= (earlier[i] & BIT(t->named_count)) != 0;
     }
-    for (uint32_t i = 0; i < t->named; i++) {
+    for (uint32_t i = 0; i < t->named_count; i++) {
         struct unit_slot *s = &t->slots[i];
 
-        s->after = 0;
+        s->gate_after_mask = 0;
         for (uint32_t first = 0; first < i; first++) {
-            s->after |= put_after(earlier, t->named, i, first) ? BIT(first) : 0;
+            s->gate_after_mask |=
+                add_order_unless_cycle(earlier, t->named_count, i, first) ? BIT(first) : 0;
         }
-        is_whole &= s->after == BIT(i) - 1;
+        is_whole &= s->gate_after_mask == BIT(i) - 1;
     }
-    t->precedes_lock = !is_whole && !follows_lock;
+    t->is_before_lock_service = !is_whole && !follows_lock;
 }
 
-bool order_warns(const struct unit_group *t, const struct unit_slot *s, char why[UNIT_WHY_SIZE])
+bool order_find_conflict_warning(const struct unit_group *t, const struct unit_slot *s,
+                                 char why[UNIT_WHY_SIZE])
 {
-    for (uint32_t i = 0; unit_group_is_named(t, s) && !t->precedes_lock && t->slots + i < s; i++) {
+    for (uint32_t i = 0;
+         unit_group_is_configured(t, s) && !t->is_before_lock_service && t->slots + i < s; i++) {
         const char *first = t->slots[i].unit.id;
 
-        if (!(s->after & BIT(i)) && t->slots[i].is_ordered && strcmp(first, s->unit.id) != 0) {
-            step_print(why, UNIT_WHY_SIZE,
-                       "systemd orders %s after %s, so a shutdown does not keep the order of the "
-                       "file. Swap the two lines, or change the units",
-                       first, s->unit.id);
+        if (!(s->gate_after_mask & BIT(i)) && t->slots[i].is_order_known &&
+            strcmp(first, s->unit.id) != 0) {
+            step_format_text(
+                why, UNIT_WHY_SIZE,
+                "systemd orders %s after %s, so a shutdown does not keep the order of the "
+                "file. Swap the two lines, or change the units",
+                first, s->unit.id);
             return true;
         }
     }
@@ -112,7 +119,7 @@ bool order_warns(const struct unit_group *t, const struct unit_slot *s, char why
 static bool is_enabled(const struct unit_group *t, const struct unit_slot *s)
 {
     UNIT_GROUP_EACH (t, other) {
-        if (other->is_read && !other->is_guarded &&
+        if (other->has_properties && !other->is_guarded &&
             unit_group_relation(t, other, s) & RELATION_STARTS &&
             (unit_is_active(&other->unit) || other->unit.job[0])) {
             return true;
@@ -128,24 +135,24 @@ static uint32_t start_rank(const struct unit_group *t, const struct unit_slot *s
 {
     const struct unit *u = &s->unit;
 
-    if (!s->is_guarded || s->is_started || (only_pending && !s->is_start_pending)) {
+    if (!s->is_guarded || s->is_started || (only_pending && !s->needs_start_retry)) {
         return 0;
     }
-    if (unit_group_is_named(t, s)) {
-        const bool is_job = unit_is_job(u) || unit_group_is_triggered(t, s, ".timer");
+    if (unit_group_is_configured(t, s)) {
+        const bool is_job = unit_is_oneshot_job(u) || unit_group_is_triggered(t, s, ".timer");
 
         return is_job ? 0 : 2 + 2 * (uint32_t)(s - t->slots);
     }
-    if (!s->is_start_pending && !is_enabled(t, s) &&
-        !(unit_is_daemon(u) && needs_is_pulled_early(t, s))) {
+    if (!s->needs_start_retry && !is_enabled(t, s) &&
+        !(unit_is_daemon(u) && needs_is_started_too_early(t, s))) {
         return 0;
     }
     return unit_has_suffix(u, ".socket") || unit_has_suffix(u, ".automount")
-               ? 1 + 2 * s->place
+               ? 1 + 2 * s->start_position
                : 2 + 2 * UNIT_GROUP_NAMED_MAX;
 }
 
-struct unit_slot *order_pick_start(struct unit_group *t, bool only_pending)
+struct unit_slot *order_pick_next_to_start(struct unit_group *t, bool only_pending)
 {
     struct unit_slot *first = NULL;
     uint32_t lowest = UINT32_MAX;
@@ -159,7 +166,7 @@ struct unit_slot *order_pick_start(struct unit_group *t, bool only_pending)
         }
     }
     UNIT_GROUP_EACH (t, s) {
-        s->is_picked = start_rank(t, s, only_pending) == lowest;
+        s->is_action_target = start_rank(t, s, only_pending) == lowest;
     }
     return first;
 }
@@ -171,7 +178,7 @@ struct unit_slot *order_pick_start(struct unit_group *t, bool only_pending)
 static bool stops_before(const struct unit_group *t, const struct unit_slot *s,
                          const struct unit_slot *other)
 {
-    if (unit_group_is_named(t, s) && unit_group_is_named(t, other)) {
+    if (unit_group_is_configured(t, s) && unit_group_is_configured(t, other)) {
         return s > other;
     }
     if (unit_is_accept_socket(&other->unit) &&
@@ -186,7 +193,8 @@ static bool stops_before(const struct unit_group *t, const struct unit_slot *s,
            !(unit_group_relation(t, other, s) & RELATION_ENDS_WITH);
 }
 
-static bool has_to_wait(const struct unit_group *t, const struct unit_slot *s, const bool *is_left)
+static bool must_wait_for_other_stop(const struct unit_group *t, const struct unit_slot *s,
+                                     const bool *is_left)
 {
     UNIT_GROUP_EACH (t, other) {
         if (other != s && is_left[other - t->slots] && stops_before(t, other, s)) {
@@ -198,8 +206,9 @@ static bool has_to_wait(const struct unit_group *t, const struct unit_slot *s, c
 
 /* Picks the units that may stop next, and returns the first, or NULL if none is left. If the file
  * and the units' dependencies form a cycle, the last named unit stops first. */
-struct unit_slot *order_pick_stop(struct unit_group *t, bool (*is_left)(const struct unit_group *t,
-                                                                        const struct unit_slot *s))
+struct unit_slot *order_pick_next_to_stop(struct unit_group *t,
+                                          bool (*is_left)(const struct unit_group *t,
+                                                          const struct unit_slot *s))
 {
     struct unit_slot *first = NULL, *last = NULL;
     bool left[UNIT_GROUP_MAX] = {false};
@@ -208,12 +217,12 @@ struct unit_slot *order_pick_stop(struct unit_group *t, bool (*is_left)(const st
         left[s - t->slots] = is_left(t, s);
     }
     UNIT_GROUP_EACH (t, s) {
-        s->is_picked = left[s - t->slots] && !has_to_wait(t, s, left);
-        first = first || !s->is_picked ? first : s;
-        last = left[s - t->slots] && (!last || unit_group_is_named(t, s)) ? s : last;
+        s->is_action_target = left[s - t->slots] && !must_wait_for_other_stop(t, s, left);
+        first = first || !s->is_action_target ? first : s;
+        last = left[s - t->slots] && (!last || unit_group_is_configured(t, s)) ? s : last;
     }
     if (!first && last) {
-        last->is_picked = true;
+        last->is_action_target = true;
     }
     return first ? first : last;
 }

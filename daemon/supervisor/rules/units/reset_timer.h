@@ -8,9 +8,9 @@
 #include "base/mono.h"
 
 struct reset_timer {
-    uint64_t after_ms; /* from the first SIGKILL to the reset; 0 for never */
-    bool is_armed;     /* units may have started under a claim, and are not proven down */
-    mono_ms killed_at; /* the first SIGKILL since then; 0 if there was none */
+    uint64_t reset_delay_ms; /* from the first SIGKILL to the reset; 0 for never */
+    bool is_armed;           /* units may have started under a claim, and are not proven down */
+    mono_ms first_kill_at;   /* the first SIGKILL since then; 0 if there was none */
 };
 
 void reset_timer_arm(struct reset_timer *h);

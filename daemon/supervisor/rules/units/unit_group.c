@@ -16,7 +16,7 @@ static const slot_set none;
 const struct unit_slot *unit_group_find(const struct unit_group *t, const char *name)
 {
     UNIT_GROUP_EACH (t, s) {
-        if (strcmp(s->is_read ? s->unit.id : s->name, name) == 0) {
+        if (strcmp(s->has_properties ? s->unit.id : s->name, name) == 0) {
             return s;
         }
     }
@@ -28,7 +28,7 @@ const struct unit_slot *unit_group_find(const struct unit_group *t, const char *
     return NULL;
 }
 
-static void take_slot(struct unit_group *t, struct unit_slot *s, const char *name)
+static void init_slot(struct unit_group *t, struct unit_slot *s, const char *name)
 {
     memset(s, 0, sizeof *s);
     STEP_PRINT(s->name, "%s", name);
@@ -38,8 +38,8 @@ static void take_slot(struct unit_group *t, struct unit_slot *s, const char *nam
 
 void unit_group_add_named(struct unit_group *t, const char *name)
 {
-    rd_assert(t->named == t->count && t->named < UNIT_GROUP_NAMED_MAX);
-    take_slot(t, &t->slots[t->named++], name);
+    rd_assert(t->named_count == t->count && t->named_count < UNIT_GROUP_NAMED_MAX);
+    init_slot(t, &t->slots[t->named_count++], name);
 }
 
 /* Adds a unit that may be a companion, unless it is known already. Slices are ignored, because a
@@ -57,21 +57,21 @@ void unit_group_add(struct unit_group *t, const char *name)
     if (s == t->slots + UNIT_GROUP_MAX) {
         t->is_full = true;
     } else {
-        take_slot(t, s, name);
+        init_slot(t, s, name);
     }
 }
 
-bool unit_group_is_at_rest(const struct unit_group *t)
+bool unit_group_is_all_inactive(const struct unit_group *t)
 {
     UNIT_GROUP_EACH (t, s) {
-        if (s->is_guarded && (!unit_is_at_rest(&s->unit) || s->unit.has_processes)) {
+        if (s->is_guarded && (!unit_is_inactive_or_failed(&s->unit) || s->unit.has_processes)) {
             return false;
         }
     }
     return true;
 }
 
-bool unit_group_is_complete(const struct unit_group *t)
+bool unit_group_is_fully_polled(const struct unit_group *t)
 {
     UNIT_GROUP_EACH (t, s) {
         if (s->needs_poll) {
@@ -83,7 +83,7 @@ bool unit_group_is_complete(const struct unit_group *t)
 
 /* ---- Relations ---- */
 
-static bool is_connection(const struct unit_group *t, const struct unit *u)
+static bool is_per_connection_service(const struct unit_group *t, const struct unit *u)
 {
     char name[UNIT_NAME_SIZE + sizeof ".socket"];
 
@@ -94,11 +94,11 @@ static bool is_connection(const struct unit_group *t, const struct unit *u)
 
 /* Records the dependencies of `s` on `other`. Those that an old gate adds (U17) are ignored: a unit
  * that has left the file still has its gate, which must not make it a companion. */
-static void relate(struct unit_group *t, const struct unit_slot *s, const struct unit_slot *other,
-                   unsigned relations)
+static void record_relation(struct unit_group *t, const struct unit_slot *s,
+                            const struct unit_slot *other, unsigned relations)
 {
     const bool is_of_old_gate = relations == RELATION_ENDS_WITH && s->unit.has_gate &&
-                                !unit_group_is_named(t, s) &&
+                                !unit_group_is_configured(t, s) &&
                                 (unit_is_mount(&s->unit) || unit_is_mount(&other->unit));
 
     IN(IN(t->relations, s), other) |= (uint8_t)(is_of_old_gate ? 0 : relations);
@@ -115,16 +115,17 @@ static void find_relations(struct unit_group *t)
     UNIT_GROUP_EACH (t, s) {
         const struct unit *u = &s->unit;
 
-        s->is_transient |= s->is_read && (u->transient[0] == 'y' || is_connection(t, u));
-        if (!s->is_read || (s->is_transient && unit_is_down(u) && !u->has_processes)) {
+        s->is_transient |=
+            s->has_properties && (u->transient[0] == 'y' || is_per_connection_service(t, u));
+        if (!s->has_properties || (s->is_transient && unit_is_down(u) && !u->has_processes)) {
             continue;
         }
         for (struct unit_relation relation = {0}; unit_next_relation(u, &relation);) {
             const struct unit_slot *other = unit_group_find(t, relation.other);
 
             if (other) {
-                relate(t, s, other, relation.to);
-                relate(t, other, s, relation.from);
+                record_relation(t, s, other, relation.relations_to_other);
+                record_relation(t, other, s, relation.relations_from_other);
             }
         }
     }
@@ -136,7 +137,7 @@ bool unit_group_is_triggered(const struct unit_group *t, const struct unit_slot 
                              const char *by_named_suffix)
 {
     UNIT_GROUP_EACH (t, trigger) {
-        if (unit_group_is_named(t, trigger) &&
+        if (unit_group_is_configured(t, trigger) &&
             unit_group_relation(t, trigger, s) & RELATION_TRIGGERS &&
             (!by_named_suffix[0] || unit_has_suffix(&trigger->unit, by_named_suffix))) {
             return true;
@@ -148,24 +149,25 @@ bool unit_group_is_triggered(const struct unit_group *t, const struct unit_slot 
 /* ---- What can be guarded ---- */
 
 /* Returns true for a target or a device, which only stands for other units or for hardware. */
-static bool is_passive(const struct unit *u)
+static bool is_target_or_device(const struct unit *u)
 {
     return unit_has_suffix(u, ".target") || unit_has_suffix(u, ".device");
 }
 
-static bool is_refused(const struct unit_group *t, const struct unit_slot *s)
+static bool is_unsupported_unit_type(const struct unit_group *t, const struct unit_slot *s)
 {
     return unit_has_suffix(&s->unit, ".target") ||
-           (unit_is_job(&s->unit) && !unit_group_is_triggered(t, s, ""));
+           (unit_is_oneshot_job(&s->unit) && !unit_group_is_triggered(t, s, ""));
 }
 
 static bool exists(const struct unit_slot *s)
 {
-    return s->is_read && (strcmp(s->unit.load, "loaded") == 0 || !unit_is_down(&s->unit));
+    return s->has_properties &&
+           (strcmp(s->unit.load_state, "loaded") == 0 || !unit_is_down(&s->unit));
 }
 
 /* Returns why something other than this lock decides where the unit runs, or NULL. */
-static const char *owner_of(const struct unit *u)
+static const char *describe_other_owner(const struct unit *u)
 {
     if (strstr(u->id, "raftd.") == u->id || strstr(u->id, "raftd-") == u->id) {
         return "it is a part of raftd";
@@ -178,16 +180,17 @@ static bool refuses_stop(const struct unit *u)
     return u->can_stop[0] == 'n';
 }
 
-static bool can_follow(const struct unit_slot *s)
+static bool can_be_companion(const struct unit_slot *s)
 {
-    return exists(s) && !is_passive(&s->unit) && !owner_of(&s->unit) && !refuses_stop(&s->unit);
+    return exists(s) && !is_target_or_device(&s->unit) && !describe_other_owner(&s->unit) &&
+           !refuses_stop(&s->unit);
 }
 
 /* ---- The companions ---- */
 
 /* Returns true if `s` is bound to the guarded units: the stop of a guarded unit would end it, or it
  * triggers one, or a named unit triggers it. */
-static bool is_bound(const struct unit_group *t, const struct unit_slot *s)
+static bool is_bound_to_guarded_unit(const struct unit_group *t, const struct unit_slot *s)
 {
     UNIT_GROUP_EACH (t, other) {
         const unsigned relations =
@@ -207,7 +210,7 @@ static bool has_other_starter(const struct unit_group *t, const struct unit_slot
 {
     for (struct unit_relation relation = {0}; unit_next_relation(&s->unit, &relation);) {
         const struct unit_slot *other =
-            relation.from & RELATION_PULLS ? unit_group_find(t, relation.other) : s;
+            relation.relations_from_other & RELATION_PULLS ? unit_group_find(t, relation.other) : s;
 
         if (other != s && (!other || !(other->is_guarded || IN(also, other)))) {
             return true;
@@ -219,15 +222,16 @@ static bool has_other_starter(const struct unit_group *t, const struct unit_slot
             return true;
         }
     }
-    return s->unit.has_more_relations || s->unit.bus_name[0];
+    return s->unit.are_relations_truncated || s->unit.bus_name[0];
 }
 
 /* Returns true if a target or a device starts the unit, which makes it a part of the host. */
-static bool is_of_host(const struct unit_slot *s)
+static bool is_started_by_host_target(const struct unit_slot *s)
 {
     for (struct unit_relation relation = {0}; unit_next_relation(&s->unit, &relation);) {
-        if (relation.from & RELATION_STARTS && (unit_name_has_suffix(relation.other, ".target") ||
-                                                unit_name_has_suffix(relation.other, ".device"))) {
+        if (relation.relations_from_other & RELATION_STARTS &&
+            (unit_name_has_suffix(relation.other, ".target") ||
+             unit_name_has_suffix(relation.other, ".device"))) {
             return true;
         }
     }
@@ -236,11 +240,11 @@ static bool is_of_host(const struct unit_slot *s)
 
 /* Returns true if a guarded unit, or one in `also`, starts `s` through one of `relations`.
  * OnFailure= and OnSuccess= of a handler are not followed, because such a chain might not end. */
-static bool is_pulled(const struct unit_group *t, const struct unit_slot *s, const slot_set also,
-                      unsigned relations)
+static bool is_started_by_guarded_unit(const struct unit_group *t, const struct unit_slot *s,
+                                       const slot_set also, unsigned relations)
 {
     UNIT_GROUP_EACH (t, other) {
-        const bool may_call = other->is_guarded && !other->is_handler;
+        const bool may_call = other->is_guarded && !other->is_failure_handler;
 
         if ((other->is_guarded || IN(also, other)) &&
             unit_group_relation(t, other, s) & relations &
@@ -252,14 +256,15 @@ static bool is_pulled(const struct unit_group *t, const struct unit_slot *s, con
 }
 
 /* Stores in `out` the units that the guarded units start, directly or through each other. */
-static void find_pulled(const struct unit_group *t, unsigned relations, slot_set out)
+static void find_pulled_in_units(const struct unit_group *t, unsigned relations, slot_set out)
 {
     memset(out, 0, sizeof(slot_set));
     for (bool has_grown = true; has_grown;) {
         has_grown = false;
         UNIT_GROUP_EACH (t, s) {
-            if (!s->is_guarded && !unit_group_is_named(t, s) && !IN(out, s) && can_follow(s) &&
-                !is_of_host(s) && is_pulled(t, s, out, relations)) {
+            if (!s->is_guarded && !unit_group_is_configured(t, s) && !IN(out, s) &&
+                can_be_companion(s) && !is_started_by_host_target(s) &&
+                is_started_by_guarded_unit(t, s, out, relations)) {
                 IN(out, s) = has_grown = true;
             }
         }
@@ -269,13 +274,15 @@ static void find_pulled(const struct unit_group *t, unsigned relations, slot_set
 /* Stores in `out` the units that only the guarded units start, directly or indirectly. Units may
  * start each other, as a socket and its service do. So this begins with all that are started, and
  * removes those that are also needed elsewhere. */
-static void find_helpers(const struct unit_group *t, unsigned relations, slot_set out)
+static void find_exclusive_dependencies(const struct unit_group *t, unsigned relations,
+                                        slot_set out)
 {
-    find_pulled(t, relations, out);
+    find_pulled_in_units(t, relations, out);
     for (bool has_shrunk = true; has_shrunk;) {
         has_shrunk = false;
         UNIT_GROUP_EACH (t, s) {
-            if (IN(out, s) && (has_other_starter(t, s, out) || !is_pulled(t, s, out, relations))) {
+            if (IN(out, s) && (has_other_starter(t, s, out) ||
+                               !is_started_by_guarded_unit(t, s, out, relations))) {
                 IN(out, s) = false;
                 has_shrunk = true;
             }
@@ -289,12 +296,12 @@ static void guard_companions(struct unit_group *t, unsigned relations)
 
     for (bool has_grown = true; has_grown;) {
         has_grown = false;
-        find_helpers(t, relations, helpers);
+        find_exclusive_dependencies(t, relations, helpers);
         UNIT_GROUP_EACH (t, s) {
-            if (!s->is_guarded && !unit_group_is_named(t, s) && can_follow(s) &&
-                (IN(helpers, s) || is_bound(t, s))) {
+            if (!s->is_guarded && !unit_group_is_configured(t, s) && can_be_companion(s) &&
+                (IN(helpers, s) || is_bound_to_guarded_unit(t, s))) {
                 s->is_guarded = has_grown = true;
-                s->is_handler = relations & RELATION_CALLS;
+                s->is_failure_handler = relations & RELATION_CALLS;
             }
         }
     }
@@ -302,55 +309,56 @@ static void guard_companions(struct unit_group *t, unsigned relations)
 
 /* Returns true if an unnamed unit belongs to the service, whether or not it can be guarded. A
  * target that merely requires a guarded unit, as local-fs.target does, does not belong to it. */
-static bool is_concerned(const struct unit_group *t, const struct unit_slot *s)
+static bool unit_belongs_to_service(const struct unit_group *t, const struct unit_slot *s)
 {
-    if (!exists(s) || unit_group_is_named(t, s)) {
+    if (!exists(s) || unit_group_is_configured(t, s)) {
         return false;
     }
     UNIT_GROUP_EACH (t, other) {
         const unsigned relations = other->is_guarded ? unit_group_relation(t, s, other) : 0;
 
         if (relations & RELATION_ENDS_WITH &&
-            !(relations & RELATION_STARTS && is_passive(&s->unit))) {
+            !(relations & RELATION_STARTS && is_target_or_device(&s->unit))) {
             return true;
         }
     }
-    return (is_pulled(t, s, none, RELATION_PULLS) && !has_other_starter(t, s, none)) ||
+    return (is_started_by_guarded_unit(t, s, none, RELATION_PULLS) &&
+            !has_other_starter(t, s, none)) ||
            unit_group_is_triggered(t, s, "");
 }
 
 /* Keeps guarding the units that have started under the claim, because they have to end with it even
  * if their files have changed since. A unit that the host or another lock now needs is released. */
-static void keep_started(struct unit_group *t, const slot_set was_guarded)
+static void keep_running_units_guarded(struct unit_group *t, const slot_set was_guarded)
 {
     UNIT_GROUP_EACH (t, s) {
         const struct unit *u = &s->unit;
 
-        if (t->is_open && IN(was_guarded, s) && !s->is_guarded && !u->belongs_to_other_lock &&
-            (!unit_is_down(u) || u->has_processes)) {
-            s->is_guarded = unit_group_is_named(t, s) || !has_other_starter(t, s, none);
+        if (t->may_have_running_units && IN(was_guarded, s) && !s->is_guarded &&
+            !u->belongs_to_other_lock && (!unit_is_down(u) || u->has_processes)) {
+            s->is_guarded = unit_group_is_configured(t, s) || !has_other_starter(t, s, none);
         }
     }
 }
 
 /* Recomputes which units are guarded. A named unit that is not installed gets its gate, too, so
  * that its package does not start it. */
-static void find_guarded(struct unit_group *t)
+static void recompute_guarded_units(struct unit_group *t)
 {
     slot_set had_gate = {false}, was_guarded = {false};
 
     UNIT_GROUP_EACH (t, s) {
         IN(had_gate, s) = unit_slot_needs_gate(s);
         IN(was_guarded, s) = s->is_guarded;
-        s->is_guarded = unit_group_is_named(t, s) && s->is_read && !s->unit.belongs_to_other_lock &&
-                        !is_refused(t, s);
-        s->is_handler = false;
+        s->is_guarded = unit_group_is_configured(t, s) && s->has_properties &&
+                        !s->unit.belongs_to_other_lock && !is_unsupported_unit_type(t, s);
+        s->is_failure_handler = false;
     }
     guard_companions(t, RELATION_STARTS | RELATION_TRIGGERS);
     guard_companions(t, RELATION_PULLS);
-    keep_started(t, was_guarded);
+    keep_running_units_guarded(t, was_guarded);
     UNIT_GROUP_EACH (t, s) {
-        s->belongs_to_service = is_concerned(t, s);
+        s->belongs_to_service = unit_belongs_to_service(t, s);
         t->version += IN(had_gate, s) != unit_slot_needs_gate(s);
     }
 }
@@ -359,11 +367,11 @@ static void find_guarded(struct unit_group *t)
 
 /* Adds the units to which `s` has one of the relations `to`, or which have one of the relations
  * `from` to `s`, and flags them in `kept`. */
-static void keep_neighbours(struct unit_group *t, const struct unit_slot *s, unsigned to,
-                            unsigned from, slot_set kept)
+static void add_and_keep_related_units(struct unit_group *t, const struct unit_slot *s, unsigned to,
+                                       unsigned from, slot_set kept)
 {
     for (struct unit_relation relation = {0}; unit_next_relation(&s->unit, &relation);) {
-        if (relation.to & to || relation.from & from) {
+        if (relation.relations_to_other & to || relation.relations_from_other & from) {
             unit_group_add(t, relation.other);
             const struct unit_slot *other = unit_group_find(t, relation.other);
             IN(kept, other ? other : s) = true;
@@ -371,20 +379,20 @@ static void keep_neighbours(struct unit_group *t, const struct unit_slot *s, uns
     }
 }
 
-static void find_neighbours(struct unit_group *t)
+static void refresh_related_units(struct unit_group *t)
 {
     slot_set pulled, kept = {false};
 
-    find_pulled(t, RELATION_PULLS, pulled);
+    find_pulled_in_units(t, RELATION_PULLS, pulled);
     UNIT_GROUP_EACH (t, s) {
-        IN(kept, s) |=
-            s->is_guarded || s->belongs_to_service || s->needs_poll || unit_group_is_named(t, s);
+        IN(kept, s) |= s->is_guarded || s->belongs_to_service || s->needs_poll ||
+                       unit_group_is_configured(t, s);
         if (s->is_guarded) {
-            keep_neighbours(t, s,
-                            s->is_handler ? RELATION_STARTS | RELATION_TRIGGERS : RELATION_PULLS,
-                            RELATION_STARTS | RELATION_TRIGGERS | RELATION_ENDS_WITH, kept);
+            add_and_keep_related_units(
+                t, s, s->is_failure_handler ? RELATION_STARTS | RELATION_TRIGGERS : RELATION_PULLS,
+                RELATION_STARTS | RELATION_TRIGGERS | RELATION_ENDS_WITH, kept);
         } else if (IN(pulled, s)) {
-            keep_neighbours(t, s, RELATION_STARTS | RELATION_TRIGGERS, 0, kept);
+            add_and_keep_related_units(t, s, RELATION_STARTS | RELATION_TRIGGERS, 0, kept);
             UNIT_GROUP_EACH (t, starter) {
                 IN(kept, starter) |= (unit_group_relation(t, starter, s) & RELATION_PULLS) != 0;
             }
@@ -401,9 +409,9 @@ static void find_neighbours(struct unit_group *t)
 static void drop_duplicates(struct unit_group *t)
 {
     UNIT_GROUP_EACH (t, s) {
-        for (const struct unit_slot *other = t->slots; s->is_read && other < t->slots + t->count;
-             other++) {
-            if (other != s && !unit_group_is_named(t, s) &&
+        for (const struct unit_slot *other = t->slots;
+             s->has_properties && other < t->slots + t->count; other++) {
+            if (other != s && !unit_group_is_configured(t, s) &&
                 strcmp(other->unit.id, s->unit.id) == 0 && (other < s || other->is_guarded)) {
                 memset(s, 0, sizeof *s);
             }
@@ -411,7 +419,7 @@ static void drop_duplicates(struct unit_group *t)
     }
 }
 
-const struct unit_slot *unit_group_read(struct unit_group *t, const char *text)
+const struct unit_slot *unit_group_parse_poll(struct unit_group *t, const char *text)
 {
     UNIT_GROUP_EACH (t, s) {
         if (!s->is_in_poll) {
@@ -421,13 +429,13 @@ const struct unit_slot *unit_group_read(struct unit_group *t, const char *text)
         if (!text) {
             return s;
         }
-        s->is_read = true;
-        s->is_in_poll = s->needs_poll = s->may_run = s->has_process_change = false;
+        s->has_properties = true;
+        s->is_in_poll = s->needs_poll = s->may_have_started = s->has_process_change = false;
     }
     drop_duplicates(t);
     find_relations(t);
-    find_guarded(t);
-    find_neighbours(t);
+    recompute_guarded_units(t);
+    refresh_related_units(t);
     find_relations(t); /* slots have come and gone */
     return NULL;
 }
@@ -441,33 +449,33 @@ bool unit_slot_needs_gate(const struct unit_slot *s)
 
 bool unit_group_has_gate(const struct unit_group *t, const struct unit_slot *s)
 {
-    return unit_group_is_named(t, s) ? s->unit.has_gate : s->unit.has_companion_gate;
+    return unit_group_is_configured(t, s) ? s->unit.has_gate : s->unit.has_companion_gate;
 }
 
-#define SAY(...) (step_print(why, UNIT_WHY_SIZE, __VA_ARGS__), true)
+#define SAY(...) (step_format_text(why, UNIT_WHY_SIZE, __VA_ARGS__), true)
 
 bool unit_group_find_refusal(const struct unit_group *t, const struct unit_slot *s,
                              char why[UNIT_WHY_SIZE])
 {
     const struct unit *u = &s->unit;
 
-    if (strcmp(u->load, "bad-setting") == 0 || strcmp(u->load, "error") == 0) {
-        return SAY("the unit %s cannot be loaded (%s): see systemctl status %s", u->id, u->load,
-                   shell_operand(u->id).text);
+    if (strcmp(u->load_state, "bad-setting") == 0 || strcmp(u->load_state, "error") == 0) {
+        return SAY("the unit %s cannot be loaded (%s): see systemctl status %s", u->id,
+                   u->load_state, shell_quote_operand(u->id).text);
     }
-    if (strcmp(u->load, "loaded") != 0) {
+    if (strcmp(u->load_state, "loaded") != 0) {
         return SAY("the unit %s is %s", u->id,
-                   strcmp(u->load, "not-found") == 0 ? "not installed" : u->load);
+                   strcmp(u->load_state, "not-found") == 0 ? "not installed" : u->load_state);
     }
     if (u->belongs_to_other_lock) {
         return SAY("another lock has %s. If not, delete that lock's gate, which systemctl cat %s "
                    "shows, and run systemctl daemon-reload",
-                   u->id, shell_operand(u->id).text);
+                   u->id, shell_quote_operand(u->id).text);
     }
     if (unit_has_suffix(u, ".target")) {
         return SAY("%s has no process of its own. Name the units that do the work", u->id);
     }
-    if (is_refused(t, s)) {
+    if (is_unsupported_unit_type(t, s)) {
         return SAY("%s ends with its command (Type=oneshot without RemainAfterExit=yes). Name its "
                    "timer, or run the command by raftctl once",
                    u->id);
@@ -498,7 +506,7 @@ static bool is_device(const char *path)
  * parent of its mount point, and other mounts need one. */
 static bool is_bind_mount(const struct unit *u)
 {
-    const char *paths = u->needed_paths;
+    const char *paths = u->requires_mounts_for;
     uint32_t directories = 0;
 
     for (const char *at = paths; (at = strchr(at, '/')); at++) {
@@ -510,11 +518,12 @@ static bool is_bind_mount(const struct unit *u)
 /* Returns true if the unit mounts a block device that needs a barrier against an earlier holder. A
  * cluster file system needs none, because it is made for several hosts at once, and does its own
  * fencing. */
-static bool needs_barrier(const struct unit *u)
+static bool needs_disk_fencing(const struct unit *u)
 {
-    const bool has_device = is_device(u->what) || begins_with(u->what, "UUID=") ||
-                            begins_with(u->what, "LABEL=") || begins_with(u->what, "PARTUUID=") ||
-                            begins_with(u->what, "PARTLABEL=");
+    const bool has_device = is_device(u->mount_source) || begins_with(u->mount_source, "UUID=") ||
+                            begins_with(u->mount_source, "LABEL=") ||
+                            begins_with(u->mount_source, "PARTUUID=") ||
+                            begins_with(u->mount_source, "PARTLABEL=");
 
     return unit_has_suffix(u, ".mount") && has_device && !is_bind_mount(u) &&
            strcmp(u->type, "gfs2") != 0 && strcmp(u->type, "ocfs2") != 0;
@@ -523,15 +532,16 @@ static bool needs_barrier(const struct unit *u)
 /* Returns true if a barrier unit starts before the mount. Users may write their own barriers, so
  * any oneshot service that the mount waits for counts, except those of systemd, such as
  * systemd-cryptsetup@ and systemd-fsck@. */
-static bool has_barrier(const struct unit_group *t, const struct unit_slot *mount)
+static bool has_disk_fencing_unit(const struct unit_group *t, const struct unit_slot *mount)
 {
     const unsigned required = RELATION_STARTS | RELATION_ENDS_WITH | RELATION_AFTER;
 
     UNIT_GROUP_EACH (t, s) {
-        const bool is_earlier = (unit_group_is_named(t, s) && s < t->slots + mount->place) ||
-                                (unit_group_relation(t, mount, s) & required) == required;
+        const bool is_earlier =
+            (unit_group_is_configured(t, s) && s < t->slots + mount->start_position) ||
+            (unit_group_relation(t, mount, s) & required) == required;
 
-        if (s->is_guarded && is_earlier && unit_is_setup_service(&s->unit) &&
+        if (s->is_guarded && is_earlier && unit_is_remaining_oneshot(&s->unit) &&
             !begins_with(s->unit.id, "systemd-")) {
             return true;
         }
@@ -563,13 +573,13 @@ static bool is_unsupervised(const struct unit_group *t, const struct unit_slot *
                    "the service among several locks" RUN_ANYWAY,
                    UNIT_GROUP_MAX, u->id);
     }
-    if (s->is_guarded && u->has_more_relations) {
+    if (s->is_guarded && u->are_relations_truncated) {
         return SAY("%s has too many dependencies, so raftctl cannot guard them all. Remove some of "
                    "them" RUN_ANYWAY,
                    u->id);
     }
-    if (s->belongs_to_service && !s->is_guarded && !is_passive(u) && !owner_of(u) &&
-        refuses_stop(u)) {
+    if (s->belongs_to_service && !s->is_guarded && !is_target_or_device(u) &&
+        !describe_other_owner(u) && refuses_stop(u)) {
         return SAY("systemd refuses to stop %s, which belongs to this lock, so two hosts could run "
                    "it at once. Remove RefuseManualStop= from it" RUN_ANYWAY,
                    u->id);
@@ -585,7 +595,8 @@ bool unit_group_is_unsafe(const struct unit_group *t, const struct unit_slot *s,
 {
     const struct unit *u = &s->unit;
 
-    if (s->is_guarded && !overrides->needs_no_barrier && needs_barrier(u) && !has_barrier(t, s)) {
+    if (s->is_guarded && !overrides->needs_no_barrier && needs_disk_fencing(u) &&
+        !has_disk_fencing_unit(t, s)) {
         return SAY("%s mounts a block device without a barrier, so an earlier holder could corrupt "
                    "the file system. Name a barrier such as raftd-reserve@ before it: see \"Shared "
                    "disks\" in raftctl(1). To mount it anyway, write barrier = none or set "
@@ -603,9 +614,9 @@ static bool list_unguarded(const struct unit_group *t, const struct unit *u,
         const struct unit_slot *other = unit_group_find(t, relation.other);
         const size_t used = strlen(names);
 
-        if (relation.to & RELATION_STARTS && !(other && other->is_guarded) &&
+        if (relation.relations_to_other & RELATION_STARTS && !(other && other->is_guarded) &&
             !unit_name_has_suffix(relation.other, ".target")) {
-            step_print(names + used, UNIT_WHY_SIZE - used, " %s", relation.other);
+            step_format_text(names + used, UNIT_WHY_SIZE - used, " %s", relation.other);
         }
     }
     return names[0];
@@ -634,18 +645,19 @@ bool unit_group_find_warning(const struct unit_group *t, const struct unit_slot 
     if (s->is_guarded) {
         return false;
     }
-    if (starter && can_follow(s) && !is_of_host(s) && is_pulled(t, s, none, RELATION_STARTS)) {
+    if (starter && can_be_companion(s) && !is_started_by_host_target(s) &&
+        is_started_by_guarded_unit(t, s, none, RELATION_STARTS)) {
         return SAY("%s is not guarded, because %s may also start it. If it must run only on the "
                    "holder, name it in the file",
                    u->id, starter->unit.id);
     }
-    if (s->belongs_to_service && is_passive(u)) {
+    if (s->belongs_to_service && is_target_or_device(u)) {
         return list_unguarded(t, u, names) &&
                SAY("%s starts units that are not guarded, and may run on two hosts. If they belong "
                    "to the service, name them in the file:%s",
                    u->id, names);
     }
-    return s->belongs_to_service && owner_of(u) &&
+    return s->belongs_to_service && describe_other_owner(u) &&
            SAY("%s belongs to the units of this lock, but is not guarded, because %s", u->id,
-               owner_of(u));
+               describe_other_owner(u));
 }

@@ -13,31 +13,32 @@ enum { UNIT_GROUP_MAX = 256, UNIT_GROUP_NAMED_MAX = 16 };
 struct unit_slot {
     /* the name as it was added, maybe an alias; "" if the slot is free */
     char name[UNIT_NAME_SIZE];
-    bool is_read;    /* `unit` is valid */
-    bool needs_poll; /* the next poll has to read the unit */
-    bool is_in_poll; /* the current poll reads the unit */
-    bool is_picked;  /* the current action applies to the unit */
+    bool has_properties;   /* `unit` is valid */
+    bool needs_poll;       /* the next poll has to read the unit */
+    bool is_in_poll;       /* the current poll reads the unit */
+    bool is_action_target; /* the current action applies to the unit */
 
     /* Derived from the dependencies */
     bool is_guarded;
-    bool is_handler;         /* it is guarded only because the end of a unit starts it */
+    bool is_failure_handler; /* it is guarded only because the end of a unit starts it */
     bool is_transient;       /* it exists only while it runs, so it can have no gate */
     bool belongs_to_service; /* it is a companion, or would be one if it could be guarded */
-    bool is_ordered;         /* `earlier` is known */
-    uint32_t earlier; /* of a named unit: bits for the named units that systemd orders before it */
-    uint32_t after;   /* bits for the named units that its gate orders before it */
-    uint32_t place;   /* position in the start order: the index of a named unit (needs.h) */
-    uint32_t needs;   /* bits for the named units that its gate requires to be up */
+    bool is_order_known;     /* `systemd_after_mask` is known */
+    uint32_t
+        systemd_after_mask; /* of a named unit: bits for the named units that systemd orders before it */
+    uint32_t gate_after_mask; /* bits for the named units that its gate orders before it */
+    uint32_t start_position;  /* position in the start order: the index of a named unit (needs.h) */
+    uint32_t prerequisite_mask; /* bits for the named units that its gate requires to be up */
 
     /* Used by the state machine */
     bool was_warned, was_gated, had_processes;
     bool has_process_change; /* its processes have come or gone since it was read */
     bool is_started;         /* it was started in this claim */
-    bool may_run;            /* it was asked to start after the last poll */
+    bool may_have_started;   /* it was asked to start after the last poll */
     bool has_run;            /* it was started or seen running, and has not been seen down since */
-    bool is_start_pending;   /* its gate may have skipped a start, so that start is repeated */
-    uint64_t runs;           /* needs_hash_of_runs() when `has_run` was last set */
-    mono_ms stop_sent_at;    /* when it was asked to stop in this round; or 0 */
+    bool needs_start_retry;  /* its gate may have skipped a start, so that start is repeated */
+    uint64_t prerequisite_runs_hash; /* needs_hash_invocation_ids() when `has_run` was last set */
+    mono_ms stop_sent_at;            /* when it was asked to stop in this round; or 0 */
     bool
         has_failed_to_unmount; /* it is a mount, and systemctl has failed to stop it in this round */
     struct unit_health health;
@@ -47,11 +48,12 @@ struct unit_slot {
 
 struct unit_group {
     struct unit_host host;
-    uint32_t named, count; /* the first slots are the named ones, in the order of the file */
-    uint64_t version;      /* grows when the set of gates changes */
-    bool is_open;          /* a unit may have started under a claim since all were proven down */
-    bool is_full;          /* a unit has found no slot */
-    bool precedes_lock;    /* the gates order the named units before raftd-lock@ */
+    uint32_t named_count, count; /* the first slots are the named ones, in the order of the file */
+    uint64_t version;            /* grows when the set of gates changes */
+    bool
+        may_have_running_units; /* a unit may have started under a claim since all were proven down */
+    bool is_full;               /* a unit has found no slot */
+    bool is_before_lock_service; /* the gates order the named units before raftd-lock@ */
     uint8_t relations[UNIT_GROUP_MAX][UNIT_GROUP_MAX]; /* enum relation */
     struct unit_slot slots[UNIT_GROUP_MAX];
 };
@@ -64,13 +66,13 @@ void unit_group_add_named(struct unit_group *t,
 void unit_group_add(struct unit_group *t, const char *name); /* adds a possible companion */
 /* Parses the output of `systemctl show` for the units with `is_in_poll`, in their order, and
  * recomputes which units are guarded. Returns the first unit that the output lacks, or NULL. */
-const struct unit_slot *unit_group_read(struct unit_group *t, const char *text);
-bool unit_group_is_at_rest(const struct unit_group *t);  /* no guarded unit is known to run */
-bool unit_group_is_complete(const struct unit_group *t); /* no unit that matters is unread */
+const struct unit_slot *unit_group_parse_poll(struct unit_group *t, const char *text);
+bool unit_group_is_all_inactive(const struct unit_group *t); /* no guarded unit is known to run */
+bool unit_group_is_fully_polled(const struct unit_group *t); /* no unit that matters is unread */
 
-static inline bool unit_group_is_named(const struct unit_group *t, const struct unit_slot *s)
+static inline bool unit_group_is_configured(const struct unit_group *t, const struct unit_slot *s)
 {
-    return s < t->slots + t->named;
+    return s < t->slots + t->named_count;
 }
 
 static inline unsigned unit_group_relation(const struct unit_group *t, const struct unit_slot *of,
@@ -100,7 +102,7 @@ struct unit_group_overrides {
 };
 
 /* Returns true, with the reason, if a unit of the service could continue its work beside the next
- * holder, and the user has not accepted that. Call needs_plan() first. */
+ * holder, and the user has not accepted that. Call needs_compute_prerequisites() first. */
 bool unit_group_is_unsafe(const struct unit_group *t, const struct unit_slot *s,
                           const struct unit_group_overrides *overrides, char why[UNIT_WHY_SIZE]);
 

@@ -15,7 +15,7 @@ enum {
     FORGIVEN_MS = 60000, /* a run of this length forgives earlier crashes */
 };
 
-static enum unit_health_state state_of(const struct unit *u)
+static enum unit_health_state health_state_of_unit(const struct unit *u)
 {
     if (unit_awaits_restart(u)) {
         return UNIT_HEALTH_WAITS;
@@ -28,31 +28,31 @@ static enum unit_health_state state_of(const struct unit *u)
     if (unit_is_daemon(u) && !u->has_processes) {
         return UNIT_HEALTH_EMPTY;
     }
-    return strstr(u->freezer, "frozen") ? UNIT_HEALTH_FROZEN : UNIT_HEALTH_RUNS;
+    return strstr(u->freezer_state, "frozen") ? UNIT_HEALTH_FROZEN : UNIT_HEALTH_RUNS;
 }
 
 /* Records the end of a run that systemd restarts. An exit with 0 is no crash, because some programs
  * exit after a while so that systemd starts them afresh. */
-static void count_end(struct unit_health *l, const struct unit *u, mono_ms now)
+static void record_unit_exit(struct unit_health *l, const struct unit *u, mono_ms now)
 {
     const bool is_crash = strcmp(u->result, "success") != 0;
 
-    l->ended_at = l->ended_at ? l->ended_at : now;
-    l->is_suspect = is_crash || !l->has_lasted;
-    l->has_lasted = false;
-    l->crashed_at = l->crashes ? l->crashed_at : now;
+    l->first_exit_at = l->first_exit_at ? l->first_exit_at : now;
+    l->must_prove_stable = is_crash || !l->was_last_run_stable;
+    l->was_last_run_stable = false;
+    l->first_crash_at = l->crashes ? l->first_crash_at : now;
     l->crashes += is_crash;
-    l->end = unit_cause(u, CAUSE_UNIT_FAILED);
+    l->last_exit_cause = unit_failure_cause(u, CAUSE_UNIT_FAILED);
     STEP_PRINT(l->result, "%s%s%s", is_crash ? " (" : "", is_crash ? u->result : "",
                is_crash ? ")" : "");
 }
 
-static void count_run(struct unit_health *l, mono_ms seen_at)
+static void record_unit_uptime(struct unit_health *l, mono_ms seen_at)
 {
-    l->has_lasted = seen_at >= l->since + LASTS_MS;
-    l->ended_at = l->has_lasted || !l->is_suspect ? 0 : l->ended_at;
-    l->has_worked |= !l->ended_at;
-    l->crashes = seen_at >= l->since + FORGIVEN_MS ? 0 : l->crashes;
+    l->was_last_run_stable = seen_at >= l->state_since + LASTS_MS;
+    l->first_exit_at = l->was_last_run_stable || !l->must_prove_stable ? 0 : l->first_exit_at;
+    l->has_worked |= !l->first_exit_at;
+    l->crashes = seen_at >= l->state_since + FORGIVEN_MS ? 0 : l->crashes;
 }
 
 /* Updates the history from the unit's current state. Returns true if the unit has ended since the
@@ -61,21 +61,21 @@ static void count_run(struct unit_health *l, mono_ms seen_at)
 static bool update_history(struct unit_health *l, const struct unit *u, mono_ms seen_at,
                            mono_ms now)
 {
-    const enum unit_health_state state = state_of(u);
-    const bool is_new = state != l->state || strcmp(l->invocation, u->invocation) != 0;
+    const enum unit_health_state state = health_state_of_unit(u);
+    const bool is_new = state != l->state || strcmp(l->invocation_id, u->invocation_id) != 0;
     const bool was_missed = l->state != UNIT_HEALTH_WAITS && u->restarts[0] > '0' &&
                             strcmp(l->restarts, u->restarts) != 0;
     const bool has_ended = state == UNIT_HEALTH_WAITS ? is_new : was_missed;
 
     if (has_ended) {
-        count_end(l, u, now);
+        record_unit_exit(l, u, now);
     }
     l->state = state;
-    l->since = is_new ? now : l->since;
-    memcpy(l->invocation, u->invocation, sizeof l->invocation);
+    l->state_since = is_new ? now : l->state_since;
+    memcpy(l->invocation_id, u->invocation_id, sizeof l->invocation_id);
     memcpy(l->restarts, u->restarts, sizeof l->restarts);
     if (state == UNIT_HEALTH_RUNS) {
-        count_run(l, seen_at);
+        record_unit_uptime(l, seen_at);
     }
     return has_ended;
 }
@@ -93,16 +93,17 @@ void unit_health_begin(struct unit_health *l, const struct unit *u)
 static void evaluate_down(struct unit_health *l, const struct unit *u,
                           const struct unit_health_rules *rules, struct unit_health_status *out)
 {
-    const bool may_idle = rules->is_on_demand && strcmp(u->condition, "no") != 0;
+    const bool may_idle = rules->is_on_demand && strcmp(u->condition_result, "no") != 0;
 
     if (unit_has_failed(u) || (!l->has_worked && !may_idle && !rules->is_optional)) {
         SAY(out, UNIT_HEALTH_HAS_FAILED, "%s %s %s (%s): see systemctl status %s", u->id,
-            unit_has_failed(u) ? "has" : "is", u->active, u->result, shell_operand(u->id).text);
+            unit_has_failed(u) ? "has" : "is", u->active_state, u->result,
+            shell_quote_operand(u->id).text);
     } else if (l->has_worked && !rules->is_on_demand) {
         SAY(out, UNIT_HEALTH_WAS_STOPPED, "%s has stopped: see systemctl status %s", u->id,
-            shell_operand(u->id).text);
+            shell_quote_operand(u->id).text);
     }
-    l->ended_at = 0;
+    l->first_exit_at = 0;
 }
 
 /* Sets `out` to failed if systemd's restarts have not kept the unit up within the timeout. It is
@@ -111,12 +112,13 @@ static void evaluate_restarts(const struct unit_health *l, const struct unit *u,
                               const struct unit_health_rules *rules, mono_ms now,
                               struct unit_health_status *out)
 {
-    const uint64_t timeout_ms = max_u64(TIMEOUT_MS, rules->start_ms);
-    const mono_ms since = l->crashes >= CRASHES_MAX ? l->crashed_at : l->ended_at;
+    const uint64_t timeout_ms = max_u64(TIMEOUT_MS, rules->start_timeout_ms);
+    const mono_ms since = l->crashes >= CRASHES_MAX ? l->first_crash_at : l->first_exit_at;
 
     if (now >= since + timeout_ms) {
         SAY(out, UNIT_HEALTH_HAS_FAILED, "%s has not stayed up for %s%s: see systemctl status %s",
-            u->id, human_duration_text(now - since).text, l->result, shell_operand(u->id).text);
+            u->id, human_duration_text(now - since).text, l->result,
+            shell_quote_operand(u->id).text);
     }
 }
 
@@ -124,16 +126,19 @@ static void evaluate_timeouts(const struct unit_health *l, const struct unit *u,
                               const struct unit_health_rules *rules, mono_ms now,
                               struct unit_health_status *out)
 {
-    const uint64_t age_ms = now - l->since;
+    const uint64_t age_ms = now - l->state_since;
 
-    if (l->state == UNIT_HEALTH_STARTS && rules->start_ms && age_ms >= rules->start_ms) {
+    if (l->state == UNIT_HEALTH_STARTS && rules->start_timeout_ms &&
+        age_ms >= rules->start_timeout_ms) {
         SAY(out, UNIT_HEALTH_HAS_FAILED, "%s has not started within %s (see --check-start)", u->id,
-            human_duration_text(rules->start_ms).text);
-        out->cause = unit_timeout_cause(u, rules->start_ms);
-    } else if (l->state == UNIT_HEALTH_STOPS && age_ms >= max_u64(rules->stop_ms, TIMEOUT_MS)) {
+            human_duration_text(rules->start_timeout_ms).text);
+        out->cause = unit_timeout_cause(u, rules->start_timeout_ms);
+    } else if (l->state == UNIT_HEALTH_STOPS &&
+               age_ms >= max_u64(rules->stop_timeout_ms, TIMEOUT_MS)) {
         SAY(out, UNIT_HEALTH_HAS_FAILED, "%s has been stopping for %s (see --grace)", u->id,
             human_duration_text(age_ms).text);
-    } else if (l->state == UNIT_HEALTH_EMPTY && rules->seen_at >= l->since + EMPTY_MS) {
+    } else if (l->state == UNIT_HEALTH_EMPTY &&
+               rules->last_polled_at >= l->state_since + EMPTY_MS) {
         SAY(out, UNIT_HEALTH_HAS_FAILED, "%s is active, but has no process that could be killed",
             u->id);
     } else if (l->state == UNIT_HEALTH_EMPTY && !rules->is_on_demand && age_ms >= TIMEOUT_MS) {
@@ -144,13 +149,13 @@ static void evaluate_timeouts(const struct unit_health *l, const struct unit *u,
 /* Returns true if the unit's current state is not worth reporting as a problem: it starts on
  * demand, or has only just lost its processes. systemd usually says within milliseconds why a
  * service has no process. */
-static bool is_excused(const struct unit_health *l, const struct unit_health_rules *rules,
-                       mono_ms now)
+static bool is_state_tolerated(const struct unit_health *l, const struct unit_health_rules *rules,
+                               mono_ms now)
 {
     if (rules->is_on_demand) {
         return l->state != UNIT_HEALTH_FROZEN;
     }
-    return l->state == UNIT_HEALTH_EMPTY && l->has_worked && now < l->since + EMPTY_MS / 2;
+    return l->state == UNIT_HEALTH_EMPTY && l->has_worked && now < l->state_since + EMPTY_MS / 2;
 }
 
 void unit_health_evaluate(struct unit_health *l, const struct unit *u,
@@ -162,27 +167,27 @@ void unit_health_evaluate(struct unit_health *l, const struct unit *u,
                                                                [UNIT_HEALTH_EMPTY] =
                                                                    "has no process",
                                                                [UNIT_HEALTH_FROZEN] = "is frozen"};
-    const bool is_other = l->invocation[0] && strcmp(l->invocation, u->invocation) != 0;
-    const bool has_ended = update_history(l, u, rules->seen_at, now);
+    const bool is_other = l->invocation_id[0] && strcmp(l->invocation_id, u->invocation_id) != 0;
+    const bool has_ended = update_history(l, u, rules->last_polled_at, now);
 
     *out = (struct unit_health_status){
-        .restarts = !rules->is_on_demand &&
-                    (is_other || (l->state != UNIT_HEALTH_RUNS && l->state != UNIT_HEALTH_DOWN &&
-                                  l->state != UNIT_HEALTH_FROZEN))};
+        .is_restarting = !rules->is_on_demand && (is_other || (l->state != UNIT_HEALTH_RUNS &&
+                                                               l->state != UNIT_HEALTH_DOWN &&
+                                                               l->state != UNIT_HEALTH_FROZEN))};
     if (l->state == UNIT_HEALTH_DOWN) {
         evaluate_down(l, u, rules, out);
-    } else if (l->ended_at) {
+    } else if (l->first_exit_at) {
         SAY(out, UNIT_HEALTH_AILS, "%s has ended%s, and systemd restarts it", u->id, l->result);
-        out->cause = l->end;
-    } else if (troubles[l->state] && !is_excused(l, rules, now)) {
+        out->cause = l->last_exit_cause;
+    } else if (troubles[l->state] && !is_state_tolerated(l, rules, now)) {
         SAY(out, UNIT_HEALTH_AILS, "%s %s", u->id, troubles[l->state]);
     }
-    if (l->ended_at && (has_ended || l->state == UNIT_HEALTH_WAITS)) {
+    if (l->first_exit_at && (has_ended || l->state == UNIT_HEALTH_WAITS)) {
         evaluate_restarts(l, u, rules, now, out);
     }
     evaluate_timeouts(l, u, rules, now, out);
     if (out->level > UNIT_HEALTH_AILS && !out->cause.code) {
-        out->cause = unit_cause(u, out->level == UNIT_HEALTH_WAS_STOPPED ? CAUSE_UNIT_STOPPED
-                                                                         : CAUSE_UNIT_FAILED);
+        out->cause = unit_failure_cause(
+            u, out->level == UNIT_HEALTH_WAS_STOPPED ? CAUSE_UNIT_STOPPED : CAUSE_UNIT_FAILED);
     }
 }

@@ -22,24 +22,24 @@ enum unit_health_state {
 
 struct unit_health {
     enum unit_health_state state;
-    mono_ms since; /* when this state or invocation began */
-    char invocation[sizeof((struct unit *)NULL)->invocation];
+    mono_ms state_since; /* when this state or invocation began */
+    char invocation_id[sizeof((struct unit *)NULL)->invocation_id];
     char restarts[sizeof((struct unit *)NULL)->restarts];
-    char result[40];  /* the result of the last end, such as " (exit-code)"; "" unless it was bad */
-    struct cause end; /* that end, for raftd */
-    bool has_worked, has_lasted; /* it has worked in this claim; its last run has lasted */
-    bool is_suspect;             /* its next run has to last */
-    mono_ms ended_at;            /* the unit's first end since it has worked; or 0 */
-    uint32_t crashes;            /* crashes with only short runs between them */
-    mono_ms crashed_at;          /* time of the first of those crashes */
+    char result[40]; /* the result of the last end, such as " (exit-code)"; "" unless it was bad */
+    struct cause last_exit_cause;         /* that end, for raftd */
+    bool has_worked, was_last_run_stable; /* it has worked in this claim; its last run has lasted */
+    bool must_prove_stable;               /* its next run has to last */
+    mono_ms first_exit_at;                /* the unit's first end since it has worked; or 0 */
+    uint32_t crashes;                     /* crashes with only short runs between them */
+    mono_ms first_crash_at;               /* time of the first of those crashes */
 };
 
 struct unit_health_rules {
-    uint64_t start_ms; /* 0 if a start has no limit */
-    uint64_t stop_ms;
-    mono_ms seen_at;   /* systemd's report is at least this recent */
-    bool is_on_demand; /* a socket or the like starts it when it is needed */
-    bool is_optional;  /* the unit need not start, but must not end */
+    uint64_t start_timeout_ms; /* 0 if a start has no limit */
+    uint64_t stop_timeout_ms;
+    mono_ms last_polled_at; /* systemd's report is at least this recent */
+    bool is_on_demand;      /* a socket or the like starts it when it is needed */
+    bool is_optional;       /* the unit need not start, but must not end */
 };
 
 enum unit_health_level {
@@ -51,7 +51,7 @@ enum unit_health_level {
 
 struct unit_health_status {
     enum unit_health_level level;
-    bool restarts; /* the unit restarts, so its check needs a new start period */
+    bool is_restarting; /* the unit restarts, so its check needs a new start period */
     char why[UNIT_WHY_SIZE];
     struct cause cause; /* has no code while the unit only starts or stops */
 };

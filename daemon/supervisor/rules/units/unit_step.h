@@ -18,16 +18,16 @@ enum {
     "%s has failed to stop. When its work is undone, run systemctl reset-failed %s"
 
 struct unit_step {
-    struct unit_machine *a;
-    struct unit_group *t; /* the unit group of `a` */
+    struct unit_machine *machine;
+    struct unit_group *group; /* the unit group of `a` */
     mono_ms now;
-    const struct unit_event *in;
-    struct unit_actions *out;
+    const struct unit_event *event;
+    struct unit_actions *actions;
 };
 
 void unit_step_add_action(const struct unit_step *x, enum unit_action type);
 void unit_step_begin_action(const struct unit_step *x, enum unit_action type);
-void unit_step_pick(const struct unit_step *x, const struct unit_slot *only);
+void unit_step_select_one_unit(const struct unit_step *x, const struct unit_slot *only);
 void unit_step_enter_phase(const struct unit_step *x, enum unit_machine_phase phase);
 /* Discards the result of the last poll of systemd, and schedules the next poll for when no action
  * runs. */
@@ -46,7 +46,7 @@ struct unit_report *unit_step_report(const struct unit_step *x, enum unit_report
                                      const char *format, ...) __attribute__((format(printf, 3, 4)));
 bool unit_step_has_action(const struct unit_step *x, enum unit_action type);
 #define UNIT_STEP_WARN(x, ...)                                                                     \
-    (STEP_PRINT((x)->out->warning, __VA_ARGS__), unit_step_add_action(x, UNIT_ACTION_WARN))
+    (STEP_PRINT((x)->actions->warning, __VA_ARGS__), unit_step_add_action(x, UNIT_ACTION_WARN))
 
 /* ---- discovery.c. The first two return true if nothing is left to do, and may begin an action
  * ---- */
@@ -63,15 +63,15 @@ void discovery_restart(const struct unit_step *x, bool has_reloaded);
 
 void stop_begin(const struct unit_step *x, mono_ms kill_at, bool is_requested);
 void stop_handle_result(const struct unit_step *x, enum unit_action action);
-void stop_work(const struct unit_step *x);
-mono_ms stop_due(const struct unit_machine *a, mono_ms now);
+void stop_advance(const struct unit_step *x);
+mono_ms stop_next_step_at(const struct unit_machine *a, mono_ms now);
 
-void standby_work(const struct unit_step *x);
+void standby_enforce_and_report(const struct unit_step *x);
 
-bool hold_watches(const struct unit_group *t, const struct unit_slot *companion);
+bool hold_monitors_companion(const struct unit_group *t, const struct unit_slot *companion);
 void hold_begin(const struct unit_step *x);
-void hold_pause(const struct unit_step *x);
+void hold_apply_pause_change(const struct unit_step *x);
 void hold_handle_result(const struct unit_step *x, enum unit_action action);
-void hold_work(const struct unit_step *x);
+void hold_start_and_monitor_units(const struct unit_step *x);
 
 #endif

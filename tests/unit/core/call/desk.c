@@ -20,7 +20,7 @@ void desk_open_engine(void **state, uint32_t voters, raft_id id)
 {
     struct rig *g = cluster(state, voters, voters);
 
-    succeeds(g, submit(g, 1, state_txn_of(NULL, NULL)));
+    succeeds(g, submit(g, 1, state_txn_encode_single(NULL, NULL)));
     rig_run(g, 200);
     desk = (struct desk){.rig = g, .id = id};
     calls_init(&desk.calls, &(struct calls_config){.node = g->nodes[id],
@@ -28,16 +28,17 @@ void desk_open_engine(void **state, uint32_t voters, raft_id id)
                                                    .election_timeout_ms =
                                                        rig_config(id, 0).raft.election_timeout_ms,
                                                    .clock = rig_clock,
-                                                   .draw_lease = draw_lease});
+                                                   .random_lease_id = draw_lease});
 }
 
 void desk_open(void **state, uint32_t voters, raft_id id)
 {
     desk_open_engine(state, voters, id);
-    struct frontend model = {
-        .held.max = DESK_HELD_MAX, .watches.max = DESK_WATCHES_MAX, .too_many = "too many"};
+    struct frontend model = {.long_call_slots.max = DESK_HELD_MAX,
+                             .watch_slots.max = DESK_WATCHES_MAX,
+                             .limit_error_text = "too many"};
     desk.port = calls_add_frontend(&desk.calls, &model);
-    model.keeps_order = true;
+    model.keeps_call_order = true;
     desk.socket = calls_add_frontend(&desk.calls, &model);
     desk_run(1);
 }
@@ -55,8 +56,8 @@ int desk_teardown(void **state)
 
 static void begin_turn(void)
 {
-    node_begin(desk.rig->nodes[desk.id], desk.rig->now, 0);
-    calls_begin(&desk.calls, desk.rig->now);
+    node_begin_turn(desk.rig->nodes[desk.id], desk.rig->now, 0);
+    calls_begin_turn(&desk.calls, desk.rig->now);
 }
 
 void desk_run(mono_ms duration)
@@ -69,18 +70,18 @@ void desk_run(mono_ms duration)
         if (desk.take) {
             desk.take();
         }
-        calls_ask(&desk.calls);
+        calls_submit_requests(&desk.calls);
         rig_run(g, 1);
         for (uint32_t i = 0; i < g->answers_count; i++) {
             if (calls_owns_token(g->answers[i].token)) {
-                calls_answer(&desk.calls, &g->answers[i]);
+                calls_deliver_answer(&desk.calls, &g->answers[i]);
             }
         }
         rig_forget_answers(g);
         while (watch_take_ready(state_watches(state_at(g, desk.id)), &token)) {
-            calls_wake(&desk.calls, token);
+            calls_wake_for_watch(&desk.calls, token);
         }
-        calls_run(&desk.calls);
+        calls_run_ready_steps(&desk.calls);
         if (desk.turn) {
             desk.turn();
         }
@@ -100,11 +101,11 @@ void desk_note(struct client *c, const char *text)
 
 static void note_native(struct client *c, const void *message, bool is_answer)
 {
-    const struct native_news *news = message;
+    const struct native_stream_update *news = message;
     struct buf text = BUF_INIT;
 
-    if (is_answer || news->holder) {
-        const struct buf *json = is_answer ? message : news->holder;
+    if (is_answer || news->holder_json) {
+        const struct buf *json = is_answer ? message : news->holder_json;
 
         buf_put(&text, json->data, json->size);
     } else {
@@ -148,7 +149,7 @@ static void end(void *client, const void *answer, const struct call_error *error
     }
     if (error) {
         c->code = error->code;
-        c->detail = error->detail;
+        c->detail = error->protocol_error_code;
         (void)snprintf(c->why, sizeof c->why, "%s", error->why ? error->why : "");
         desk_note(c, error->json ? error->json : "");
     }
@@ -178,10 +179,10 @@ static bool fits(void *client, size_t size)
     return has_room(client);
 }
 
-static const struct sink sink = {message, end, cut, hold, has_room, fits};
+static const struct call_transport sink = {message, end, cut, hold, has_room, fits};
 
-const struct sink *desk_sink(void (*note_message)(struct client *c, const void *message,
-                                                  bool is_answer))
+const struct call_transport *desk_sink(void (*note_message)(struct client *c, const void *message,
+                                                            bool is_answer))
 {
     noting = note_message;
     return &sink;
@@ -191,7 +192,7 @@ void desk_start(struct client *c, struct call *call)
 {
     *c = (struct client){.call = call};
     begin_turn();
-    calls_start(call);
+    calls_start_call(call);
 }
 
 int desk_failure(struct client *c)
@@ -213,8 +214,8 @@ void desk_native(struct client *c, struct frontend *e, enum native_op op, const 
 {
     request.key = key ? blob_copy(key, strlen(key)) : NULL;
     request.value = value ? blob_copy(value, strlen(value)) : NULL;
-    desk_start(c, native_call(e, &native_methods[op], &request,
-                              &(struct native_options){.wait_ms = wait_ms}, &sink, c));
+    desk_start(c, native_call_new(e, &native_methods[op], &request,
+                                  &(struct native_options){.lock_wait_ms = wait_ms}, &sink, c));
 }
 
 void desk_put(const char *key, uint64_t lease)

@@ -23,7 +23,7 @@ struct client {
 extern struct desk {
     struct rig *rig;
     raft_id id;
-    struct calls calls;
+    struct call_engine calls;
     struct frontend *socket, *port;
     uint64_t last_lease; /* ids are drawn in order */
     uint32_t ends;
@@ -43,7 +43,8 @@ void desk_run(mono_ms duration);
     }
 
 /* A sink whose answers and messages are turned into text by `note`. */
-const struct sink *desk_sink(void (*note)(struct client *c, const void *message, bool is_answer));
+const struct call_transport *desk_sink(void (*note)(struct client *c, const void *message,
+                                                    bool is_answer));
 void desk_note(struct client *c, const char *text);
 void desk_start(struct client *c, struct call *call);
 const char *desk_answer(struct client *c); /* waits for it, and expects success */

@@ -27,8 +27,8 @@ static void open_desk(void **state)
 static void start(struct lease_owner *owner, enum native_op op, struct admin_request request)
 {
     struct call *call =
-        native_call(op == NATIVE_LOCK ? desk.port : desk.socket, &native_methods[op], &request,
-                    &(struct native_options){0}, desk_sink(NULL), &c);
+        native_call_new(op == NATIVE_LOCK ? desk.port : desk.socket, &native_methods[op], &request,
+                        &(struct native_options){0}, desk_sink(NULL), &c);
 
     if (owner) {
         call_set_owner(call, owner);
@@ -40,7 +40,7 @@ static void grant_by(struct lease_owner *owner)
 {
     start(owner, NATIVE_GRANT, (struct admin_request){.ttl_ms = HOUR_MS});
     (void)desk_answer(&c);
-    desk_until(state_lease(state_now(), desk.last_lease));
+    desk_until(state_find_lease(state_now(), desk.last_lease));
 }
 
 static int renew_by(struct lease_owner *owner)
@@ -58,10 +58,10 @@ static void note(struct lease_owner *owner, const struct revocation *done)
 
 static void end(struct lease_owner *owner)
 {
-    for (int ms = 0; owner->bindings_count > 0 || owner->calls > 0; ms++) {
+    for (int ms = 0; owner->bindings_count > 0 || owner->open_call_count > 0; ms++) {
         assert_true(ms < 6 * PATIENCE_MS);
         revocations_start(desk.socket, owner, note);
-        assert_true(desk.calls.bindings.revoking <= REVOCATIONS_MAX);
+        assert_true(desk.calls.bindings.open_revocations <= REVOCATIONS_MAX);
         desk_run(1);
     }
     desk_run(200);
@@ -77,8 +77,9 @@ static void only_the_leases_of_the_owner_end(void **state)
     }
     end(&first);
     assert_int_equal(revoked, 3 * REVOCATIONS_MAX);
-    assert_int_equal(state_leases(state_now()), 2);
-    assert_true(state_lease(state_now(), 1) && state_lease(state_now(), 2) && !last.name_size);
+    assert_int_equal(state_lease_count(state_now()), 2);
+    assert_true(state_find_lease(state_now(), 1) && state_find_lease(state_now(), 2) &&
+                !last.lock_name_size);
 }
 
 static void an_evicted_holder_ends_and_its_lock_is_named(void **state)
@@ -92,9 +93,9 @@ static void an_evicted_holder_ends_and_its_lock_is_named(void **state)
     (void)desk_answer(&c);
     assert_int_equal(renew_by(&first), -RD_ENO_LEASE);
     end(&first);
-    assert_true(revoked == 1 && last.held && last.lease == LEASE && last.name_size == 2);
-    assert_memory_equal(last.name, "db", 2);
-    assert_int_equal(state_leases(state_now()), 0);
+    assert_true(revoked == 1 && last.held_lock && last.lease == LEASE && last.lock_name_size == 2);
+    assert_memory_equal(last.lock_name, "db", 2);
+    assert_int_equal(state_lease_count(state_now()), 0);
 }
 
 static void a_renewal_ties_a_lease(void **state)
@@ -103,7 +104,7 @@ static void a_renewal_ties_a_lease(void **state)
     grant_by(NULL);
     assert_int_equal(renew_by(&first), 0);
     end(&first);
-    assert_null(state_lease(state_now(), LEASE));
+    assert_null(state_find_lease(state_now(), LEASE));
 }
 
 static void a_lease_with_two_clients_ends_with_neither(void **state)
@@ -113,7 +114,7 @@ static void a_lease_with_two_clients_ends_with_neither(void **state)
     assert_int_equal(renew_by(&second) | renew_by(&first), 0);
     end(&first);
     end(&second);
-    assert_non_null(state_lease(state_now(), LEASE));
+    assert_non_null(state_find_lease(state_now(), LEASE));
 }
 
 static void a_renewal_without_an_owner_loosens_the_tie(void **state)
@@ -122,7 +123,7 @@ static void a_renewal_without_an_owner_loosens_the_tie(void **state)
     grant_by(&first);
     assert_int_equal(renew_by(NULL), 0);
     end(&first);
-    assert_non_null(state_lease(state_now(), LEASE));
+    assert_non_null(state_find_lease(state_now(), LEASE));
 }
 
 static void a_renewal_that_fails_loosens_the_tie_too(void **state)
@@ -147,7 +148,7 @@ static void a_lease_that_another_member_renews_stays(void **state)
     start(&first, NATIVE_RENEW, (struct admin_request){.lease = 2});
     (void)desk_answer(&c);
     end(&first);
-    assert_true(state_lease(state_now(), LEASE) && !state_lease(state_now(), 2));
+    assert_true(state_find_lease(state_now(), LEASE) && !state_find_lease(state_now(), 2));
 }
 
 /* It may keep a lock closed for a holder that the data does not know. */
@@ -156,10 +157,10 @@ static void an_outdated_lease_stays(void **state)
     open_desk(state);
     grant_by(&first);
     for (raft_id id = 1; id <= 3; id++) {
-        internal_record_loss(desk.rig->nodes[id]->state, state_revision(state_now()), NULL);
+        internal_record_data_loss(desk.rig->nodes[id]->state, state_revision(state_now()), NULL);
     }
     end(&first);
-    assert_non_null(state_lease(state_now(), LEASE));
+    assert_non_null(state_find_lease(state_now(), LEASE));
 }
 
 /* Node 2 hears nothing of the second grant until its revocation is in the log. */
@@ -176,11 +177,11 @@ static void a_late_revocation_spares_a_later_grant(void **state)
     succeeds(desk.rig, submit(desk.rig, 1, revocation_of(LEASE)));
     (void)grant(desk.rig, LEASE);
     revocations_start(desk.socket, &first, note);
-    assert_int_equal(first.calls, 1);
+    assert_int_equal(first.open_call_count, 1);
     desk_run(50);
     desk.rig->drop = NULL;
     end(&first);
-    assert_true(state_lease(state_at(desk.rig, 1), LEASE) && revoked == 0);
+    assert_true(state_find_lease(state_at(desk.rig, 1), LEASE) && revoked == 0);
 }
 
 static void a_later_grant_is_not_tied_and_can_be_renewed(void **state)
@@ -189,13 +190,13 @@ static void a_later_grant_is_not_tied_and_can_be_renewed(void **state)
     grant_by(&first);
     end(&first);
     (void)grant(desk.rig, LEASE);
-    desk_until(state_lease(state_now(), LEASE));
+    desk_until(state_find_lease(state_now(), LEASE));
     assert_int_equal(renew_by(&second), 0);
     succeeds(desk.rig, submit(desk.rig, 1, revocation_of(LEASE)));
     (void)grant(desk.rig, LEASE);
     desk_run(200);
     end(&second);
-    assert_non_null(state_lease(state_now(), LEASE));
+    assert_non_null(state_find_lease(state_now(), LEASE));
 }
 
 static bool drop_writes(struct rig *g, raft_id from, raft_id to, const struct peer_msg *msg)
@@ -212,7 +213,7 @@ static void no_renewal_succeeds_while_the_revocation_is_on_its_way(void **state)
     desk.rig->drop = drop_writes;
     revocations_start(desk.socket, &first, note);
     assert_int_equal(renew_by(&second), -RD_ENO_LEASE);
-    assert_non_null(state_lease(state_now(), LEASE));
+    assert_non_null(state_find_lease(state_now(), LEASE));
 }
 
 static void the_revocation_outlasts_a_time_without_a_leader(void **state)
@@ -226,7 +227,7 @@ static void the_revocation_outlasts_a_time_without_a_leader(void **state)
     desk_run(PATIENCE_MS);
     rig_cut(desk.rig, 3, false);
     end(&first);
-    assert_true(revoked == 1 && !state_lease(state_now(), LEASE));
+    assert_true(revoked == 1 && !state_find_lease(state_now(), LEASE));
 }
 
 /* ---- Contestants that have lost their member. A client's release passes them by the same code
@@ -238,9 +239,10 @@ static void enter(uint64_t lease, raft_id member)
 
     lock_queue_init(&contest, "a", 1, lease);
     contest.member = member;
-    contest.yields = true;
-    succeeds(desk.rig,
-             transact(desk.rig, 1, lock_queue_enter(&contest, NULL, 0, lease == LEASE ? 0 : 3600)));
+    contest.yields_when_asked = true;
+    succeeds(
+        desk.rig,
+        transact(desk.rig, 1, lock_queue_enter_txn(&contest, NULL, 0, lease == LEASE ? 0 : 3600)));
 }
 
 static void open_with_holder(void **state)
@@ -253,7 +255,7 @@ static void open_with_holder(void **state)
 
 static uint64_t holder(void)
 {
-    return state_lock_queue(state_at(desk.rig, 1), "a", 1).first.lease;
+    return state_lock_queue(state_at(desk.rig, 1), "a", 1).holder.lease;
 }
 
 static void the_end_of_a_holder_passes_a_contestant_without_a_member(void **state)
@@ -264,7 +266,7 @@ static void the_end_of_a_holder_passes_a_contestant_without_a_member(void **stat
     rig_cut(desk.rig, 3, true);
     desk_run(11000);
     end(&first);
-    assert_true(holder() == 3 && revoked == 1 && last.held);
+    assert_true(holder() == 3 && revoked == 1 && last.held_lock);
 }
 
 static void a_node_that_has_just_lost_a_member_catches_up_first(void **state)
@@ -297,8 +299,8 @@ static void an_ordinary_release_waits_for_nothing(void **state)
 {
     open_with_holder(state);
     enter(2, 3);
-    start(NULL, NATIVE_REVOKE, (struct admin_request){.lease = LEASE, .yields = true});
-    assert_int_equal(c.call->ask, ASK_WRITE);
+    start(NULL, NATIVE_REVOKE, (struct admin_request){.lease = LEASE, .yields_when_asked = true});
+    assert_int_equal(c.call->node_request, ASK_WRITE);
     (void)desk_answer(&c);
     desk_until(holder() == 2);
 }
@@ -312,7 +314,7 @@ static void a_node_without_a_quorum_passes_no_contestant(void **state)
     rig_cut(desk.rig, 2, true);
     desk_run(11000);
     start(NULL, NATIVE_REVOKE,
-          (struct admin_request){.lease = LEASE, .yields = true, .timeout_ms = 20000});
+          (struct admin_request){.lease = LEASE, .yields_when_asked = true, .timeout_ms = 20000});
     desk_run(3000);
     rig_cut(desk.rig, 2, false);
     (void)desk_answer(&c);
@@ -326,7 +328,7 @@ static void ties_of_ended_leases_are_freed(void **state)
     for (int i = 0; i < 50; i++) {
         grant_by(&first);
         succeeds(desk.rig, submit(desk.rig, 1, revocation_of(desk.last_lease)));
-        desk_until(state_leases(state_now()) == 0);
+        desk_until(state_lease_count(state_now()) == 0);
     }
     assert_true(first.bindings_count <= 2);
     bindings_sweep(&desk.calls.bindings, state_now(), 2);

@@ -77,7 +77,7 @@ static void calls_are_counted_on_each_entrance(void **state)
         desk_native(&c, e, NATIVE_GET, "other", NULL, NONE, 0);
         assert_int_equal(desk_failure(&c), -RD_ENOT_FOUND);
     }
-    const struct call_count *counts = desk.calls.counts;
+    const struct call_count *counts = desk.calls.counts_by_kind;
     assert_true(counts[CALL_WRITE].answered == 2 && counts[CALL_WRITE].failed == 0);
     assert_true(counts[CALL_READ].answered == 0 && counts[CALL_READ].failed == 2);
     assert_int_equal(desk.calls.slots_count, 1);
@@ -168,7 +168,7 @@ static void each_entrance_limits_its_held_calls(void **state)
     desk_native(&more, desk.port, NATIVE_WATCH, "k", NULL, NONE, 0);
     assert_int_equal(desk_failure(&more), -RD_ETOO_MANY);
     watch(&more, desk.socket);
-    calls_abandon(streams[0].call);
+    calls_mark_client_left(streams[0].call);
     desk_until(streams[0].is_cut);
     watch(&streams[0], desk.port);
     assert_int_equal(watch_count(state_watches(state_at(desk.rig, 1))), DESK_HELD_MAX + 1);
@@ -183,7 +183,7 @@ static void a_dropped_call_gets_no_answer(void **state)
     desk.rig->drop = drop_all_appends;
     desk_native(&gone, desk.socket, NATIVE_PUT, "k", "v", NONE, 0);
     desk_run(2);
-    calls_drop(gone.call);
+    calls_detach_client(gone.call);
     desk_native(&next, desk.socket, NATIVE_DELETE, "other", NULL, NONE, 0);
     desk.rig->drop = NULL;
     assert_has(desk_answer(&next), "\"deleted\":0");
@@ -229,7 +229,7 @@ static void open_while_loading(void **state)
     }
     g->disks[3].reads_fail = true;
     rig_cut(g, 3, false);
-    desk_until(!node_has_keys(g->nodes[3]));
+    desk_until(!node_keys_are_loaded(g->nodes[3]));
 }
 
 static void calls_wait_while_a_snapshot_is_loaded(void **state)
@@ -238,10 +238,11 @@ static void calls_wait_while_a_snapshot_is_loaded(void **state)
 
     open_while_loading(state);
     desk_native(&put, desk.socket, NATIVE_PUT, "new", "v", NONE, 0);
-    desk_native(&get, desk.port, NATIVE_GET, "k", NULL, (struct admin_request){.stale = true}, 0);
+    desk_native(&get, desk.port, NATIVE_GET, "k", NULL,
+                (struct admin_request){.allow_stale_read = true}, 0);
     desk_run(300);
     assert_true(get.call && put.call);
-    assert_true(calls_due(&desk.calls) > desk.rig->now);
+    assert_true(calls_next_due_time(&desk.calls) > desk.rig->now);
     desk.rig->disks[3].reads_fail = false;
     assert_has(desk_answer(&get), "\"k\"");
     (void)desk_answer(&put);
@@ -252,7 +253,8 @@ static void a_call_does_not_wait_for_a_snapshot_beyond_its_deadline(void **state
     struct client get;
 
     open_while_loading(state);
-    desk_native(&get, desk.port, NATIVE_GET, "k", NULL, (struct admin_request){.stale = true}, 0);
+    desk_native(&get, desk.port, NATIVE_GET, "k", NULL,
+                (struct admin_request){.allow_stale_read = true}, 0);
     assert_int_equal(desk_failure(&get), -RD_ENOT_READY);
     assert_has(get.why, "is loading a snapshot");
 }

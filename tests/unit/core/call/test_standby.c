@@ -14,7 +14,7 @@ static void apply(struct blob *txn)
 
 static void apply_op(struct state_op op)
 {
-    apply(state_txn_of(NULL, &op));
+    apply(state_txn_encode_single(NULL, &op));
 }
 
 static void enter(uint64_t lease, raft_id member, bool yields, bool is_unfit)
@@ -23,21 +23,21 @@ static void enter(uint64_t lease, raft_id member, bool yields, bool is_unfit)
 
     lock_queue_init(&contest, "a", 1, lease);
     contest.member = member;
-    contest.yields = yields;
-    contest.is_unfit = is_unfit;
-    apply(lock_queue_enter(&contest, NULL, 0, HOUR_MS / 1000));
+    contest.yields_when_asked = yields;
+    contest.cannot_run = is_unfit;
+    apply(lock_queue_enter_txn(&contest, NULL, 0, HOUR_MS / 1000));
 }
 
 static void note(uint64_t lease, uint32_t flags)
 {
     const struct status_record n = {
-        .lease = lease, .flags = flags, .member = 1, .name = cursor_over("a", 1)};
+        .lease = lease, .flags = flags, .member = 1, .lock_name = cursor_over("a", 1)};
     struct buf memory = BUF_INIT;
     struct state_txn txn;
 
     state_txn_init(&txn);
     status_record_put(state_at(desk.rig, desk.id), &n, &memory, &txn);
-    apply(state_txn_blob(&txn));
+    apply(state_txn_to_blob(&txn));
     buf_done(&memory);
 }
 
@@ -52,7 +52,7 @@ static void open_lock(void **state, bool yields, bool is_unfit)
 
 static uint32_t obstacles(uint64_t unrenewed_ms)
 {
-    struct standby_facts facts = standby_facts_of(desk.rig->nodes[desk.id], desk.rig->now);
+    struct standby_facts facts = standby_collect_facts(desk.rig->nodes[desk.id], desk.rig->now);
     struct state_kv standby;
 
     assert_true(
@@ -75,8 +75,8 @@ static void assert_no_standby(uint32_t obstacle, const char *shown, const char *
     desk_run(NOTICED_MS);
     assert_int_equal(obstacles(0), obstacle);
     const struct lock_hosts hosts = view();
-    assert_int_equal(hosts.standbys, 0);
-    assert_string_equal(hosts.unready[0].state, shown);
+    assert_int_equal(hosts.standby_count, 0);
+    assert_string_equal(hosts.unready_hosts[0].state, shown);
     desk_native(&move, desk.port, NATIVE_MOVE, "a", NULL, (struct admin_request){0}, 0);
     assert_int_equal(desk_failure(&move), -RD_ENO_TARGET);
     assert_has(move.why, refusal);
@@ -101,7 +101,7 @@ static void a_failed_check_counts_when_it_has_passed_on_a_standby(void **state)
 {
     open_lock(state, true, false);
     note(STANDBY, CANDIDATE_UNCONFIRMED);
-    assert_int_equal(view().standbys, 1);
+    assert_int_equal(view().standby_count, 1);
     note(HOLDER, CANDIDATE_PROVEN);
     assert_no_standby(STANDBY_FAILS_CHECK, "unfit", "fails its check");
 }
@@ -118,7 +118,7 @@ static void a_member_that_is_being_removed(void **state)
     struct internal_key key;
 
     open_lock(state, true, false);
-    apply_op(leaving_flag_put(MEMBER, NULL, HOLDER, &key));
+    apply_op(leaving_flag_put_op(MEMBER, NULL, HOLDER, &key));
     assert_no_standby(STANDBY_MEMBER_LEAVES, "unavailable", "is being removed");
 }
 
@@ -136,7 +136,7 @@ static void a_member_whose_disk_hangs(void **state)
     desk.rig->disk_held[MEMBER] = true;
     desk_put("k", 0);
     assert_no_standby(STANDBY_MEMBER_BEHIND, "unavailable", "is far behind");
-    node_set_disk(desk.rig->nodes[MEMBER], PEER_DISK_STALLED);
+    node_set_disk_state(desk.rig->nodes[MEMBER], PEER_DISK_STALLED);
     node_set_disk_stalled(desk.rig->nodes[MEMBER], true);
     assert_no_standby(STANDBY_MEMBER_STALLED, "unavailable", "whose disk hangs");
 }
@@ -148,7 +148,7 @@ static void another_client_may_renew_late_and_through_any_member(void **state)
     desk_run(NOTICED_MS);
     assert_int_equal(obstacles(HOUR_MS - 1), 0);
     assert_int_equal(obstacles(HOUR_MS), STANDBY_NOT_RENEWING);
-    assert_int_equal(view().standbys, 1);
+    assert_int_equal(view().standby_count, 1);
 }
 
 static void a_node_that_is_cut_off_shows_no_fault_of_a_member(void **state)
@@ -157,20 +157,20 @@ static void a_node_that_is_cut_off_shows_no_fault_of_a_member(void **state)
     rig_cut(desk.rig, desk.id, true);
     for (int ms = 0; ms < NOTICED_MS; ms++) {
         desk_run(1);
-        assert_int_equal(view().standbys, 1);
+        assert_int_equal(view().standby_count, 1);
     }
     assert_int_equal(obstacles(0), STANDBY_MEMBER_SILENT);
 }
 
 static void pause_on(raft_id member)
 {
-    const struct pause p = {.name = cursor_over("a", 1), .member = member};
+    const struct lock_pause p = {.lock_name = cursor_over("a", 1), .pinned_member = member};
     struct buf memory = BUF_INIT;
     struct state_txn txn;
 
     state_txn_init(&txn);
-    pauses_change(&p, STATE_OP_PUT, &memory, &txn);
-    apply(state_txn_blob(&txn));
+    pauses_add_change_to_txn(&p, STATE_OP_PUT, &memory, &txn);
+    apply(state_txn_to_blob(&txn));
     buf_done(&memory);
 }
 
@@ -190,17 +190,17 @@ static void a_preferred_host_is_named_only_if_it_will_get_the_lock(void **state)
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         note(HOLDER, cases[i].of_holder);
         note(STANDBY, cases[i].of_standby);
-        assert_int_equal(view().preferred, cases[i].named);
+        assert_int_equal(view().preferred_member, cases[i].named);
     }
     pause_on(1);
-    assert_int_equal(view().preferred, 0);
+    assert_int_equal(view().preferred_member, 0);
 }
 
 static void a_preferred_host_that_is_unfit_is_not_named(void **state)
 {
     open_lock(state, true, true);
     note(STANDBY, CANDIDATE_PREFERRED);
-    assert_int_equal(view().preferred, 0);
+    assert_int_equal(view().preferred_member, 0);
 }
 
 int main(void)

@@ -26,7 +26,7 @@ static uint32_t take_all(uint32_t connection, uint32_t step, const char *user, b
     const uint32_t before = seats.count;
 
     do {
-        taken[seats.count] = stream_slot_for(connection += step, user, 1);
+        taken[seats.count] = stream_slot_make(connection += step, user, 1);
     } while (stream_slots_take(&seats, &taken[seats.count], is_for_lock));
     return seats.count - before;
 }

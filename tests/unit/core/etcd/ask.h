@@ -23,12 +23,12 @@ static inline void note_json(struct client *c, const void *message, bool is_answ
 static inline struct call *call_of(struct client *c, const char *path, const char *json,
                                    answer_reader *note)
 {
-    const struct etcd_method *m = etcd_find(path);
-    struct call *call = call_new(desk.port, &m->method, desk_sink(note), c);
+    const struct etcd_method *m = etcd_find_http_method(path);
+    struct call *call = call_new(desk.port, &m->handler, desk_sink(note), c);
     struct buf why = BUF_INIT;
-    struct messages in;
+    struct parsed_messages in;
 
-    assert_int_equal(read_json(json, m->request, &in, &why), 0);
+    assert_int_equal(read_json(json, m->request_type, &in, &why), 0);
     call_add_request(call, in.items[0], in.pool);
     return call;
 }
@@ -39,8 +39,8 @@ static inline const char *ask(const char *path, const char *json)
     static struct client c;
 
     desk_start(&c, call_of(&c, path, json, note_json));
-    const struct call_error error = {desk_failure(&c), c.why, .detail = c.detail};
-    return error.code ? etcd_translate(&error).text : c.text;
+    const struct call_error error = {desk_failure(&c), c.why, .protocol_error_code = c.detail};
+    return error.code ? etcd_error_to_status(&error).text : c.text;
 }
 
 #endif

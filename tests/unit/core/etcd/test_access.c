@@ -9,9 +9,9 @@
 
 enum { HOUR_MS = 3600000 };
 
-static const struct user users[] = {{.name = "a", .prefix = "a/"},
-                                    {.name = "b", .prefix = "b/"},
-                                    {.name = "part of b", .prefix = "b/part/"},
+static const struct user users[] = {{.name = "a", .key_prefix = "a/"},
+                                    {.name = "b", .key_prefix = "b/"},
+                                    {.name = "part of b", .key_prefix = "b/part/"},
                                     {.name = "root"}};
 static const struct user *const A = users, *const B = users + 1, *const PART = users + 2,
                                 *const ROOT = users + 3;
@@ -46,8 +46,8 @@ static void start_native(const struct user *user, enum native_op op, const char 
 {
     r.key = key ? blob_copy(key, strlen(key)) : NULL;
     r.value = blob_copy("v", 1);
-    start_as(user, native_call(desk.port, &native_methods[op], &r, &(struct native_options){0},
-                               desk_sink(note), &client));
+    start_as(user, native_call_new(desk.port, &native_methods[op], &r, &(struct native_options){0},
+                                   desk_sink(note), &client));
 }
 
 static int native(const struct user *user, enum native_op op, const char *key, uint64_t lease)
@@ -60,14 +60,14 @@ static int native(const struct user *user, enum native_op op, const char *key, u
 static int etcd(const struct user *user, const char *path, const char *head, uint64_t lease,
                 const char *tail)
 {
-    const struct etcd_method *m = etcd_find(path);
-    struct call *call = call_new(desk.port, &m->method, desk_sink(note), &client);
+    const struct etcd_method *m = etcd_find_http_method(path);
+    struct call *call = call_new(desk.port, &m->handler, desk_sink(note), &client);
     struct buf why = BUF_INIT;
-    struct messages in;
+    struct parsed_messages in;
     char json[256];
 
     (void)snprintf(json, sizeof json, "%s%" PRIu64 "%s", head, lease, tail);
-    assert_int_equal(read_json(json, m->request, &in, &why), 0);
+    assert_int_equal(read_json(json, m->request_type, &in, &why), 0);
     call_add_request(call, in.items[0], in.pool);
     call_half_close(call);
     start_as(user, call);

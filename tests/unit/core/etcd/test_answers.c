@@ -19,7 +19,7 @@ static void keep(struct client *c, const void *message, bool is_answer)
     (void)is_answer;
     pool_done(&later.pool);
     later.json.size = 0;
-    later.pool = pool_take(&desk.calls.scratch);
+    later.pool = pool_move_out(&desk.calls.scratch);
     later.message = memcpy(pool_alloc(&later.pool, size), message, size);
     transcode_out(message, &later.json);
 }
@@ -39,7 +39,8 @@ static void stays_the_same(const char *part)
     (void)ask("kv/deleterange", "{" ALL "}");
     for (char key[] = "b"; key[0] < 'm'; key[0]++) {
         desk_put(key, 0);
-        node_compact(desk.calls.config.node, state_revision(node_state(desk.calls.config.node)));
+        node_compact_history(desk.calls.config.node,
+                             state_revision(node_state(desk.calls.config.node)));
     }
     transcode_out(later.message, &json);
     assert_string_equal(buf_str(&json), buf_str(&later.json));
@@ -93,16 +94,16 @@ static void the_event_of_a_delete_outlives_the_history(void **state)
 /* Some clients of gRPC repeat a call after code 8. */
 static void a_write_whose_answer_does_not_fit_says_that_it_was_applied(void **state)
 {
-    const struct call_error error = etcd_error(ETCD_APPLIED_TOO_LARGE);
-    const struct etcd_method *put = etcd_find("kv/put");
+    const struct call_error error = etcd_failure_to_error(ETCD_APPLIED_TOO_LARGE);
+    const struct etcd_method *put = etcd_find_http_method("kv/put");
     struct client c;
 
     open_desk(state);
     desk_start(&c, call_of(&c, "kv/put", "{" A "}", note_json));
     c.is_full = true;
-    assert_int_equal(etcd_status_of(put, c.call, &error).code, CODE_EXHAUSTED);
+    assert_int_equal(etcd_status_for_client(put, c.call, &error).code, CODE_EXHAUSTED);
     c.call->is_duplex = true;
-    assert_int_equal(etcd_status_of(put, c.call, &error).code, CODE_OUT_OF_RANGE);
+    assert_int_equal(etcd_status_for_client(put, c.call, &error).code, CODE_OUT_OF_RANGE);
     assert_int_equal(desk_failure(&c), error.code);
     assert_string_equal(c.why, error.why);
 }

@@ -23,7 +23,7 @@ static bool lists_url_of_peer_at(const char *address)
 
     (void)snprintf(member->address, sizeof member->address, "%s", address);
     (void)snprintf(hello.api_url, sizeof hello.api_url, "http://127.0.0.1:2379");
-    node_hello(desk.calls.config.node, &hello);
+    node_on_hello(desk.calls.config.node, &hello);
     return strstr(ask("cluster/member/list", "{}"), hello.api_url);
 }
 
@@ -72,7 +72,7 @@ static void a_move_needs_a_voter_that_answers(void **state)
 
 static void a_user_with_a_prefix_may_not_move_the_leader(void **state)
 {
-    static const struct user user = {.name = "a", .prefix = "a/"};
+    static const struct user user = {.name = "a", .key_prefix = "a/"};
     struct client c;
 
     desk_open(state, 3, 1);
@@ -89,7 +89,7 @@ static void a_client_may_leave_during_a_move(void **state)
     desk_open(state, 3, 1);
     desk_start(&c, call_of(&c, MOVE, "{'targetID':2}", note_json));
     desk_run(1);
-    calls_abandon(c.call);
+    calls_mark_client_left(c.call);
     desk_run(1000);
     assert_true(c.is_cut);
 }

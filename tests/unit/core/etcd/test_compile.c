@@ -14,18 +14,18 @@
 #define IF(fields) "{'compare':[{" fields "}]}"
 
 /* Returns only the flags. */
-static struct compiled check_as(const struct user *user, const char *text,
-                                enum etcd_failure expected)
+static struct compiled_txn_info check_as(const struct user *user, const char *text,
+                                         enum etcd_failure expected)
 {
     struct buf why = BUF_INIT, txn = BUF_INIT;
     struct state_txn_effects survey;
-    struct messages in;
-    struct compiled out;
+    struct parsed_messages in;
+    struct compiled_txn_info out;
 
     assert_int_equal(read_json(text, TYPE(txn_request), &in, &why), 0);
     struct state *empty = state_new();
-    const struct compile_setting setting = {
-        .user = user, .state = empty, .pool = &in.pool, .txn = &txn};
+    const struct compile_input setting = {
+        .user = user, .state = empty, .pool = &in.pool, .encoded_txn = &txn};
     enum etcd_failure failure = compile_txn(in.items[0], &setting, &out);
     state_free(empty);
     if (failure != expected) {
@@ -40,7 +40,7 @@ static struct compiled check_as(const struct user *user, const char *text,
     return out;
 }
 
-static struct compiled check(const char *text, enum etcd_failure expected)
+static struct compiled_txn_info check(const char *text, enum etcd_failure expected)
 {
     return check_as(NULL, text, expected);
 }
@@ -99,15 +99,15 @@ static void a_delete_around_the_permit_also_fits_at_the_limit(void **state)
     struct buf b = BUF_INIT;
 
     (void)state;
-    assert_true(check(repeated(&b, pattern, STATE_OPS_MAX - 2), ETCD_OK).spares_permit);
-    assert_true(check(repeated(&b, pattern, STATE_OPS_MAX - 1), ETCD_OK).used_state);
+    assert_true(check(repeated(&b, pattern, STATE_OPS_MAX - 2), ETCD_OK).skips_permit_key);
+    assert_true(check(repeated(&b, pattern, STATE_OPS_MAX - 1), ETCD_OK).needs_current_state);
     check(repeated(&b, pattern, STATE_OPS_MAX), ETCD_TOO_MANY_OPS);
     buf_done(&b);
 }
 
 static void the_prefix_holds_in_each_part(void **state)
 {
-    const struct user user = {.prefix = "a"};
+    const struct user user = {.key_prefix = "a"};
     struct buf b = BUF_INIT;
 
     (void)state;
@@ -131,8 +131,9 @@ static void the_flags_say_how_it_runs(void **state)
     assert_false(check(TXN(GET(A ",'serializable':true"), GET(A)), ETCD_OK).is_serializable);
     assert_false(check(IF(A), ETCD_OK).is_serializable);
     /* The key is "a/f". */
-    assert_true(check(IF("'key':'YS9m','target':'LEASE','lease':15"), ETCD_OK).compares_candidate);
-    assert_false(check(IF("'key':'YS9m','target':'LEASE','lease':14"), ETCD_OK).compares_candidate);
+    assert_true(check(IF("'key':'YS9m','target':'LEASE','lease':15"), ETCD_OK).compares_lock_lease);
+    assert_false(
+        check(IF("'key':'YS9m','target':'LEASE','lease':14"), ETCD_OK).compares_lock_lease);
 }
 
 int main(void)

@@ -51,13 +51,14 @@ static void grant_lease(uint64_t id, uint64_t ttl_s)
 {
     const struct state_op op = {.type = STATE_OP_GRANT, .lease = id, .ttl_s = ttl_s};
 
-    (void)submit(desk.rig, 1, state_txn_of(NULL, &op));
-    desk_until(state_lease(state_at(desk.rig, 2), id));
+    (void)submit(desk.rig, 1, state_txn_encode_single(NULL, &op));
+    desk_until(state_find_lease(state_at(desk.rig, 2), id));
 }
 
 static struct call *new_call(struct client *client, const char *path)
 {
-    struct call *call = call_new(desk.port, &etcd_find(path)->method, desk_sink(note), client);
+    struct call *call =
+        call_new(desk.port, &etcd_find_http_method(path)->handler, desk_sink(note), client);
 
     call->is_duplex = true;
     return call;
@@ -71,7 +72,7 @@ static void open_stream(void)
 static void feed(uint64_t id)
 {
     struct pool pool = {0};
-    Etcd__LeaseId *request = etcd_new(&pool, TYPE(lease_id));
+    Etcd__LeaseId *request = etcd_new_protobuf(&pool, TYPE(lease_id));
 
     request->id = (int64_t)id;
     call_add_request(c.call, request, pool);
@@ -119,13 +120,13 @@ static void many_streams_share_a_limit_of_renewals(void **state)
     desk_run(10);
     for (int ms = 0; ms < 5; ms++) {
         desk_run(1);
-        assert_in_range(desk.port->parts, 1, 2048 + STREAMS);
+        assert_in_range(desk.port->stream_subcall_count, 1, 2048 + STREAMS);
     }
     for (struct client *other = others; other < others + STREAMS; other++) {
-        calls_abandon(other->call);
+        calls_mark_client_left(other->call);
         assert_int_equal(desk_failure(other), 0);
     }
-    assert_int_equal(desk.port->parts, 0);
+    assert_int_equal(desk.port->stream_subcall_count, 0);
 }
 
 /* Go repeats a request every 500 ms until it has an answer. */
@@ -174,7 +175,7 @@ static void an_answer_does_not_grow_stale_in_a_long_line(void **state)
     open_stream();
     desk.calls.config.election_timeout_ms = 10;
     for (int i = 0; i < 200 * SHARE_STEPS; i++) {
-        calls_start(call_new(desk.port, &busy, desk_sink(note), &others));
+        calls_start_call(call_new(desk.port, &busy, desk_sink(note), &others));
     }
     feed(1);
     desk_run(1000);
@@ -213,8 +214,8 @@ static void an_idle_stream_goes_on_and_is_not_counted(void **state)
     feed(1);
     desk_run(10);
     assert_string_equal(c.text, "9999:0 0:0 1:60 ");
-    assert_true(c.call && desk.port->held.count == 0);
-    calls_drain(desk.port);
+    assert_true(c.call && desk.port->long_call_slots.count == 0);
+    calls_begin_shutdown(desk.port);
     assert_int_equal(desk_failure(&c), -RD_ENOT_READY);
     assert_true(c.is_cut);
 }
@@ -223,7 +224,7 @@ static void a_stop_cuts_a_stream_that_is_never_idle(void **state)
 {
     open_desk(state);
     open_stream();
-    calls_drain(desk.port);
+    calls_begin_shutdown(desk.port);
     for (int i = 0; c.call; i++) {
         assert_true(i < 10);
         feed(UNKNOWN);
@@ -277,7 +278,7 @@ static void a_short_lease_behind_a_long_one_only_cuts_the_stream(void **state)
     feed(2);
     (void)desk_failure(&c);
     assert_in_range(desk.rig->now - renewed, 2500, 2900);
-    assert_true(c.is_cut && c.messages == 1 && desk.port->parts == 0);
+    assert_true(c.is_cut && c.messages == 1 && desk.port->stream_subcall_count == 0);
 }
 
 static void an_answer_that_has_waited_is_not_sent(void **state)
@@ -289,7 +290,7 @@ static void an_answer_that_has_waited_is_not_sent(void **state)
     c.is_full = true;
     feed(1);
     feed(2);
-    desk_until(!state_lease(state_at(desk.rig, 2), 2));
+    desk_until(!state_find_lease(state_at(desk.rig, 2), 2));
     c.is_full = false;
     call_half_close(c.call);
     assert_string_equal(desk_answer(&c), "1:60 2:0 ");
@@ -315,7 +316,7 @@ static void a_slow_lease_delays_no_renewal_of_another(void **state)
 
 static void the_lease_of_another_user_is_not_renewed(void **state)
 {
-    static const struct user user = {.name = "a", .prefix = "a/"};
+    static const struct user user = {.name = "a", .key_prefix = "a/"};
 
     open_desk(state);
     grant_lease(1, LONG_S);
@@ -353,7 +354,7 @@ static void each_lease_is_tied_to_the_owner_of_the_stream(void **state)
     feed(2);
     call_half_close(c.call);
     (void)desk_answer(&c);
-    assert_true(owner.bindings_count == 2 && owner.calls == 0);
+    assert_true(owner.bindings_count == 2 && owner.open_call_count == 0);
     revocations_start(desk.socket, &owner, ignore);
     open_stream();
     feed(1);
@@ -369,7 +370,7 @@ static void lock(struct client *client, uint64_t lease)
     static uint8_t name[] = "m";
     struct call *call = new_call(client, "lock/lock");
     struct pool pool = {0};
-    Etcd__LockRequest *request = etcd_new(&pool, TYPE(lock_request));
+    Etcd__LockRequest *request = etcd_new_protobuf(&pool, TYPE(lock_request));
 
     request->name = (ProtobufCBinaryData){1, name};
     request->lease = (int64_t)lease;
@@ -397,7 +398,7 @@ static void a_reset_takes_a_waiter_out_of_the_line(void **state)
     static struct client second, third;
 
     form_line(state, &second, &third);
-    calls_abandon(second.call);
+    calls_mark_client_left(second.call);
     (void)submit(desk.rig, 1, revocation_of(1));
     (void)desk_answer(&third);
 }
@@ -407,7 +408,7 @@ static void a_stop_cuts_a_waiter_and_it_keeps_its_place(void **state)
     static struct client second, third;
 
     form_line(state, &second, &third);
-    calls_drain(desk.port);
+    calls_begin_shutdown(desk.port);
     desk_until(!second.call && !third.call);
     assert_true(second.is_cut && third.is_cut);
     desk.port->is_draining = false;
@@ -422,10 +423,11 @@ static void a_stop_cuts_a_waiter_and_it_keeps_its_place(void **state)
 
 static unsigned ask_as_lavinmq(const char *path, uint64_t lease)
 {
-    struct call *call =
-        call_new(desk.port, etcd_admit(&desk.calls, etcd_find(path), true), desk_sink(note), &c);
+    struct call *call = call_new(
+        desk.port, etcd_handler_or_redirect(&desk.calls, etcd_find_http_method(path), true),
+        desk_sink(note), &c);
     struct pool pool = {0};
-    Etcd__LeaseId *request = etcd_new(&pool, &etcd__lease_id__descriptor);
+    Etcd__LeaseId *request = etcd_new_protobuf(&pool, &etcd__lease_id__descriptor);
 
     request->id = (int64_t)lease;
     call->retries_elsewhere = true;
@@ -484,7 +486,7 @@ static void a_renewal_that_waits_is_turned_away_too(void **state)
     assert_in_range(desk.rig->now - began, 2000, 3100);
     rig_cut(desk.rig, 2, false);
     desk_until(renew_as_lavinmq(1) == 0);
-    assert_null(timers_first(&desk.calls.give_ups));
+    assert_null(timers_earliest(&desk.calls.renewal_give_up_timers));
 }
 
 static void a_removed_node_ends_the_search_before_the_lease(void **state)
@@ -517,7 +519,7 @@ static void a_revocation_gets_no_leader_only_after_its_own_search(void **state)
     rig_cut(desk.rig, 2, false);
     desk_until(!desk.calls.leaderless_since);
     assert_int_equal(ask_as_lavinmq("lease/revoke", 1), 0);
-    assert_null(state_lease(node_state(desk.rig->nodes[2]), 1));
+    assert_null(state_find_lease(node_state(desk.rig->nodes[2]), 1));
 }
 
 int main(void)

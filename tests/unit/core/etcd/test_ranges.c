@@ -78,7 +78,7 @@ static void a_delete_finds_the_first_long_key(void **state)
     desk_open(state, 1, 1);
     memset(key, 'a', sizeof key);
     const struct state_op put = {.type = STATE_OP_PUT, .key = key, .key_size = sizeof key};
-    (void)submit(desk.rig, 1, state_txn_of(NULL, &put));
+    (void)submit(desk.rig, 1, state_txn_encode_single(NULL, &put));
     assert_int_equal(state_level(state_at(desk.rig, 1)), 2);
     assert_has(ask("kv/deleterange", repeated(&b, "{'key':'<YWFh>'}", sizeof key / 3)),
                "\"deleted\":\"1\"");

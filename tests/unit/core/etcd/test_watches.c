@@ -98,7 +98,8 @@ static void note(struct client *client, const void *message, bool is_answer)
 
 static void open_stream(bool is_duplex)
 {
-    struct call *call = call_new(desk.port, &etcd_find("watch")->method, desk_sink(note), &c);
+    struct call *call =
+        call_new(desk.port, &etcd_find_http_method("watch")->handler, desk_sink(note), &c);
 
     memset(&got, 0, sizeof got);
     call->is_duplex = is_duplex;
@@ -115,10 +116,10 @@ static void open_desk(void **state)
 static void *feed(Etcd__WatchRequest__RequestUnionCase kind, const ProtobufCMessageDescriptor *type)
 {
     struct pool pool = {0};
-    Etcd__WatchRequest *request = etcd_new(&pool, TYPE(watch_request));
+    Etcd__WatchRequest *request = etcd_new_protobuf(&pool, TYPE(watch_request));
 
     request->request_union_case = kind;
-    request->create_request = etcd_new(&pool, type); /* all kinds share this place */
+    request->create_request = etcd_new_protobuf(&pool, type); /* all kinds share this place */
     call_add_request(c.call, request, pool);
     return request->create_request;
 }
@@ -153,7 +154,7 @@ static void ask_progress(void)
 static void settle(void)
 {
     desk_run(3);
-    desk_until(calls_due(&desk.calls) > desk.rig->now);
+    desk_until(calls_next_due_time(&desk.calls) > desk.rig->now);
 }
 
 /* In the next turn. */
@@ -166,7 +167,7 @@ static void put(const char *key, uint32_t size)
                                 .value = zeros,
                                 .value_size = size};
 
-    (void)submit(desk.rig, 1, state_txn_of(NULL, &op));
+    (void)submit(desk.rig, 1, state_txn_encode_single(NULL, &op));
 }
 
 static void put_keys(uint32_t count, uint32_t size)
@@ -184,7 +185,7 @@ static void put_keys(uint32_t count, uint32_t size)
 
 static void keep_history(uint64_t bytes)
 {
-    state_set_history_bytes(desk.rig->nodes[desk.id]->state, bytes);
+    state_set_history_limit(desk.rig->nodes[desk.id]->state, bytes);
 }
 
 /* ---- Life ---- */
@@ -201,7 +202,7 @@ static void a_stream_outlasts_its_watches_until_its_requests_end(void **state)
     put_keys(1, 1);
     settle();
     assert_true(c.call && got.created == 2 && got.events == 1 && got.next[8] == revision() + 1);
-    calls_drop(c.call);
+    calls_detach_client(c.call);
 
     open_stream(true);
     (void)create(0, 0);
@@ -222,7 +223,7 @@ static void refuses(const char *reason)
 
 static void only_the_refused_watch_ends(void **state)
 {
-    static const struct user user = {.name = "k", .prefix = "k"};
+    static const struct user user = {.name = "k", .key_prefix = "k"};
     static uint8_t key[STATE_KEY_MAX + 1] = "k";
 
     open_desk(state);
@@ -243,7 +244,7 @@ static void only_the_refused_watch_ends(void **state)
     put_keys(1, 1);
     settle();
     assert_int_equal(got.events, DESK_WATCHES_MAX);
-    calls_drop(c.call);
+    calls_detach_client(c.call);
 
     open_stream(false);
     c.call->user = &user;
@@ -283,7 +284,7 @@ static void a_million_watches_leave_nothing_behind(void **state)
 
     open_desk(state);
     open_and_cancel(IDS, AT_ONCE); /* fills the caches */
-    calls_drop(c.call);
+    calls_detach_client(c.call);
     open_stream(true);
     size_t before = memory();
     for (int64_t id = 1; id <= DESK_WATCHES_MAX; id++) {
@@ -306,7 +307,7 @@ static void a_stop_cuts_a_busy_stream(void **state)
     for (int i = 0; i < 4 * SHARE_STEPS; i++) {
         ask_progress();
     }
-    calls_drain(desk.port);
+    calls_begin_shutdown(desk.port);
     desk_run(1);
     assert_true(c.is_cut && c.code == -RD_ENOT_READY);
 }
@@ -341,7 +342,7 @@ static void a_watch_that_is_behind_gets_revisions_together(void **state)
     settle();
     assert_true(got.events == 25 && got.batches <= 5 && got.fragments == 0);
     assert_in_range(got.largest, 1000 * KIB, 1024 * KIB);
-    calls_drop(c.call);
+    calls_detach_client(c.call);
 
     open_stream(false);
     (void)create(1, start);
@@ -367,7 +368,7 @@ static void a_large_revision_is_whole_or_in_fragments_that_stay_together(void **
     }
     settle();
     got.room = 1;
-    (void)submit(desk.rig, 1, state_txn_of(NULL, &delete));
+    (void)submit(desk.rig, 1, state_txn_encode_single(NULL, &delete));
     desk_until(got.fragments == 1);
     (void)create(4, 0);
     ask_progress();
@@ -390,7 +391,7 @@ static void progress_waits_for_a_watch_that_is_behind(void **state)
         ask_progress();
         settle();
         assert_true(got.events == 3 && got.answers == 1 && got.progress == revision());
-        calls_drop(c.call);
+        calls_detach_client(c.call);
         open_stream(false);
     }
 }
@@ -506,7 +507,7 @@ static void no_event_is_lost_or_repeated(void **state)
     for (int is_duplex = 0; is_duplex <= 1; is_duplex++) {
         uint32_t asked = 0;
 
-        calls_drop(c.call);
+        calls_detach_client(c.call);
         open_stream(is_duplex);
         got.is_dense = true;
         prng_seed(&dice, 1);

@@ -28,7 +28,7 @@ static uint32_t send(const struct audit_log *from, uint64_t from_ms, struct audi
     assert_in_range(bytes.size, 1, AUDIT_LOG_BYTES_MAX);
     struct cursor in = cursor_over(bytes.data, bytes.size);
     audit_log_merge(to, &in, to_ms, count, &news);
-    assert_false(in.bad);
+    assert_false(in.has_overrun);
     buf_done(&bytes);
     return news;
 }
@@ -41,16 +41,17 @@ static void a_result_spreads_once_and_is_never_lost(void **state)
         .id = 7, .at_ms = NOON, .member = 2, .pid = 99, .user = "alice as root"};
 
     assert_non_null(audit_log_record(&a, o));
-    assert_true(audit_log_is_under_way(&a, 2, 99) && !audit_log_is_under_way(&a, 1, 99));
+    assert_true(audit_log_has_open_command(&a, 2, 99) && !audit_log_has_open_command(&a, 1, 99));
     assert_int_equal(send(&a, NOON, &b, NOON), 1);
     assert_int_equal(send(&a, NOON, &late, NOON), 1);
     o.has_ended = true;
-    o.status = 6;
+    o.exit_status = 6;
     assert_non_null(audit_log_record(&a, o));
     assert_null(audit_log_record(&a, o));
     assert_int_equal(send(&a, NOON, &b, NOON), 1);
     assert_int_equal(send(&a, NOON, &b, NOON) + send(&late, NOON, &b, NOON), 0);
-    assert_true(b.count == 1 && b.items[0].status == 6 && !audit_log_is_under_way(&b, 2, 99));
+    assert_true(b.count == 1 && b.items[0].exit_status == 6 &&
+                !audit_log_has_open_command(&b, 2, 99));
     assert_string_equal(b.items[0].user, "alice as root");
 }
 

@@ -13,9 +13,9 @@ enum { HOUR = 3600, DAY = 24 * HOUR, YEAR = 365 * DAY, NOW = 50 * YEAR };
 static struct certificate_facts with_left(int64_t left)
 {
     return (struct certificate_facts){.now = NOW,
-                                      .own = {NOW - YEAR, NOW + left},
-                                      .first_ca = {NOW - YEAR, NOW + YEAR},
-                                      .last_ca = {NOW - YEAR, NOW + YEAR}};
+                                      .node_certificate = {NOW - YEAR, NOW + left},
+                                      .first_expiring_ca = {NOW - YEAR, NOW + YEAR},
+                                      .last_expiring_ca = {NOW - YEAR, NOW + YEAR}};
 }
 
 static void expect(struct certificate_facts f, struct certificate_status wanted)
@@ -30,11 +30,11 @@ static void expect(struct certificate_facts f, struct certificate_status wanted)
 static void test_the_days_before_the_end(void **state)
 {
     (void)state;
-    EXPECT(with_left(14 * DAY), .expires = false);
-    EXPECT(with_left(14 * DAY - 1), .expires = true);
-    EXPECT(with_left(DAY), .expires = true);
-    EXPECT(with_left(DAY - 1), .is_last_day = true, .wants_successor = true);
-    EXPECT(with_left(-DAY), .is_last_day = true, .wants_successor = true);
+    EXPECT(with_left(14 * DAY), .expires_soon = false);
+    EXPECT(with_left(14 * DAY - 1), .expires_soon = true);
+    EXPECT(with_left(DAY), .expires_soon = true);
+    EXPECT(with_left(DAY - 1), .is_last_day = true, .should_seek_replacement = true);
+    EXPECT(with_left(-DAY), .is_last_day = true, .should_seek_replacement = true);
 }
 
 static void test_the_thresholds_scale_with_a_short_lifetime(void **state)
@@ -42,16 +42,16 @@ static void test_the_thresholds_scale_with_a_short_lifetime(void **state)
     struct certificate_facts f = with_left(6 * HOUR);
 
     (void)state;
-    f.own.from = f.own.until - DAY;
-    EXPECT(f, .wants_successor = true);
+    f.node_certificate.valid_from = f.node_certificate.valid_until - DAY;
+    EXPECT(f, .should_seek_replacement = true);
     f.now++;
-    EXPECT(f, .expires = true, .wants_successor = true);
-    f.now = f.own.until - 2 * HOUR;
-    EXPECT(f, .expires = true, .wants_successor = true);
+    EXPECT(f, .expires_soon = true, .should_seek_replacement = true);
+    f.now = f.node_certificate.valid_until - 2 * HOUR;
+    EXPECT(f, .expires_soon = true, .should_seek_replacement = true);
     f.now++;
-    EXPECT(f, .is_last_day = true, .wants_successor = true);
-    f.now = f.own.from = f.own.until;
-    EXPECT(f, .is_last_day = true, .wants_successor = true);
+    EXPECT(f, .is_last_day = true, .should_seek_replacement = true);
+    f.now = f.node_certificate.valid_from = f.node_certificate.valid_until;
+    EXPECT(f, .is_last_day = true, .should_seek_replacement = true);
 }
 
 static void test_a_short_lived_ca_hides_no_renewal(void **state)
@@ -59,12 +59,13 @@ static void test_a_short_lived_ca_hides_no_renewal(void **state)
     struct certificate_facts f = with_left(5 * DAY);
 
     (void)state;
-    f.first_ca = f.last_ca = (struct certificate_dates){NOW - 18 * HOUR, NOW + 6 * HOUR};
-    EXPECT(f, .expires = true);
+    f.first_expiring_ca = f.last_expiring_ca =
+        (struct certificate_dates){NOW - 18 * HOUR, NOW + 6 * HOUR};
+    EXPECT(f, .expires_soon = true);
     f.now++;
-    EXPECT(f, .ca_expires = true);
+    EXPECT(f, .ca_expires_soon = true);
     f.now += 4 * HOUR;
-    EXPECT(f, .ca_expires = true, .is_last_day = true);
+    EXPECT(f, .ca_expires_soon = true, .is_last_day = true);
 }
 
 static void test_no_renewal_is_advised_beside_a_later_certificate(void **state)
@@ -72,10 +73,10 @@ static void test_no_renewal_is_advised_beside_a_later_certificate(void **state)
     struct certificate_facts f = with_left(5 * DAY);
 
     (void)state;
-    f.reloaded_until = f.own.until;
-    EXPECT(f, .expires = true);
-    f.reloaded_until++;
-    EXPECT(f, .expires = false);
+    f.expiry_after_reload = f.node_certificate.valid_until;
+    EXPECT(f, .expires_soon = true);
+    f.expiry_after_reload++;
+    EXPECT(f, .expires_soon = false);
 }
 
 static void test_authorities(void **state)
@@ -83,31 +84,33 @@ static void test_authorities(void **state)
     struct certificate_facts f = with_left(5 * DAY);
 
     (void)state;
-    f.first_ca.until = NOW + 30 * DAY;
-    EXPECT(f, .expires = true);
-    f.first_ca.until--;
-    EXPECT(f, .expires = true, .ca_expires = true);
-    f.first_ca.until = NOW + HOUR;
-    EXPECT(f, .ca_expires = true);
-    f.last_ca.until = NOW + HOUR;
-    EXPECT(f, .ca_expires = true, .is_last_day = true);
+    f.first_expiring_ca.valid_until = NOW + 30 * DAY;
+    EXPECT(f, .expires_soon = true);
+    f.first_expiring_ca.valid_until--;
+    EXPECT(f, .expires_soon = true, .ca_expires_soon = true);
+    f.first_expiring_ca.valid_until = NOW + HOUR;
+    EXPECT(f, .ca_expires_soon = true);
+    f.last_expiring_ca.valid_until = NOW + HOUR;
+    EXPECT(f, .ca_expires_soon = true, .is_last_day = true);
 }
 
 static void test_successors(void **state)
 {
     struct certificate_facts f = with_left(HOUR);
-    struct certificate_successor next = {.until = f.own.until + 1, .has_same_signer = true};
+    struct certificate_successor next = {.valid_until = f.node_certificate.valid_until + 1,
+                                         .has_same_signer = true};
 
     (void)state;
-    assert_null(certificate_obstacle(&f, &next));
-    next.lacks_hosts = true;
-    assert_non_null(certificate_obstacle(&f, &next));
-    f.now = f.own.until;
-    assert_null(certificate_obstacle(&f, &next));
+    assert_null(certificate_load_obstacle(&f, &next));
+    next.lacks_host_names = true;
+    assert_non_null(certificate_load_obstacle(&f, &next));
+    f.now = f.node_certificate.valid_until;
+    assert_null(certificate_load_obstacle(&f, &next));
     next.has_same_signer = false;
-    assert_non_null(certificate_obstacle(&f, &next));
-    next = (struct certificate_successor){.until = f.own.until, .has_same_signer = true};
-    assert_non_null(certificate_obstacle(&f, &next));
+    assert_non_null(certificate_load_obstacle(&f, &next));
+    next = (struct certificate_successor){.valid_until = f.node_certificate.valid_until,
+                                          .has_same_signer = true};
+    assert_non_null(certificate_load_obstacle(&f, &next));
 }
 
 int main(void)

@@ -24,25 +24,25 @@ static struct situation well(uint32_t voters)
                                     .state = "follower",
                                     .leader_known = true,
                                     .voters = voters,
-                                    .need = voters / 2 + 1,
-                                    .reachable = voters,
-                                    .disk = "ok",
+                                    .quorum_size = voters / 2 + 1,
+                                    .reachable_voters = voters,
+                                    .disk_state = "ok",
                                     .free_bytes = HEALTH_UNKNOWN,
                                     .reserve_bytes = HEALTH_UNKNOWN,
                                     .members_count = voters}};
 
     for (uint32_t i = 0; i < voters; i++) {
-        s.members[i] =
-            (struct health_member){.id = i + 1, .name = "", .answers = true, .disk = "ok"};
+        s.members[i] = (struct health_member){
+            .id = i + 1, .name = "", .is_responsive = true, .disk_state = "ok"};
     }
     return s;
 }
 
 static void silence(struct situation *s, uint32_t id, uint64_t ms)
 {
-    s->members[id - 1].answers = false;
+    s->members[id - 1].is_responsive = false;
     s->members[id - 1].silent_ms = ms;
-    s->facts.reachable--;
+    s->facts.reachable_voters--;
 }
 
 static struct health judge(const struct health_facts *facts, struct buf *line)
@@ -62,7 +62,7 @@ static void expect(struct situation *s, enum health_status status, uint64_t tole
     struct health h = judge(&s->facts, &out);
     assert_string_equal(buf_str(&out), line);
     assert_string_equal(health_status_name(h.status), health_status_name(status));
-    assert_int_equal(h.tolerates, tolerates);
+    assert_int_equal(h.tolerated_failures, tolerates);
     buf_done(&out);
 }
 
@@ -102,7 +102,7 @@ static void a_silent_member_is_named_with_its_time(void **state)
     expect(&five, HEALTH_DEGRADED, 1,
            "degraded: 4 of 5 voters reachable, tolerates 1 failure; node 2 does not answer");
     silence(&learner, 3, 700);
-    learner.facts.reachable = 3; /* it has no vote */
+    learner.facts.reachable_voters = 3; /* it has no vote */
     expect(&learner, HEALTH_DEGRADED, 1,
            "degraded: 3 voters, tolerates 1 failure; node 3 has not answered for 700ms");
 }
@@ -113,13 +113,13 @@ static void all_members_report_a_disk_that_does_not_work(void **state)
     struct situation others = well(3);
 
     (void)state;
-    own.facts.disk = own.members[0].disk = "low";
+    own.facts.disk_state = own.members[0].disk_state = "low";
     own.facts.free_bytes = 1024;
     own.facts.reserve_bytes = 1 << 20;
     expect(&own, HEALTH_DEGRADED, 1,
            "degraded: 3 voters, tolerates 1 failure; node 1: disk low (1.0 KiB free, 1.0 MiB in "
            "reserve)");
-    own.facts.disk = "stalled";
+    own.facts.disk_state = "stalled";
     own.facts.reason = "disk: a log commit is overdue";
     own.facts.disk_reason = "a log commit is overdue";
     expect(
@@ -129,12 +129,12 @@ static void all_members_report_a_disk_that_does_not_work(void **state)
     own.facts.disk_reason = NULL;
     expect(&own, HEALTH_DEGRADED, 1,
            "degraded: 3 voters, tolerates 1 failure; node 1: disk stalled; late");
-    others.members[1].disk = "stalled";
-    others.members[2].disk = NULL; /* not reported */
+    others.members[1].disk_state = "stalled";
+    others.members[2].disk_state = NULL; /* not reported */
     expect(&others, HEALTH_DEGRADED, 1,
            "degraded: 3 voters, tolerates 1 failure; node 2: disk stalled");
     silence(&others, 2, 700);
-    others.members[1].disk = "stalled";
+    others.members[1].disk_state = "stalled";
     expect(&others, HEALTH_DEGRADED, 0,
            "degraded: 2 of 3 voters reachable, tolerates no failure; node 2 has not answered for "
            "700ms, and last reported a stalled disk");
@@ -145,7 +145,7 @@ static void a_cluster_with_unknown_numbers_is_not_healthy(void **state)
     struct situation s = well(3);
 
     (void)state;
-    s.facts.reachable = HEALTH_UNKNOWN;
+    s.facts.reachable_voters = HEALTH_UNKNOWN;
     expect(&s, HEALTH_DEGRADED, 0,
            "degraded: a leader is known, but has not reported on the members yet");
 }
@@ -195,7 +195,7 @@ static void a_cluster_without_a_leader(void **state)
     s.facts.leader_known = false;
     s.facts.reason = "electing";
     expect(&s, HEALTH_NO_LEADER, 0, "NO LEADER: 3 of 3 voters reachable; electing");
-    s.facts.reachable = HEALTH_UNKNOWN;
+    s.facts.reachable_voters = HEALTH_UNKNOWN;
     s.facts.reason = NULL;
     expect(&s, HEALTH_NO_LEADER, 0, "NO LEADER");
     s = well(3);
@@ -208,7 +208,7 @@ static void a_cluster_without_a_leader(void **state)
     s = well(3);
     s.facts.state = "learner";
     s.facts.leader_known = false;
-    s.facts.reachable = 1;
+    s.facts.reachable_voters = 1;
     expect(&s, HEALTH_NO_QUORUM, 0, "CUT OFF: 1 of 3 voters reachable, 2 needed");
 }
 
@@ -256,10 +256,10 @@ static void a_setting_differs_only_between_members_that_tell_it(void **state)
     struct buf text = BUF_INIT;
 
     (void)state;
-    health_put_difference(members, 6, HEALTH_ELECTION_TIMEOUT, &text);
+    health_put_setting_mismatch(members, 6, HEALTH_ELECTION_TIMEOUT, &text);
     assert_int_equal(text.size, 0);
     members[5].values[HEALTH_ELECTION_TIMEOUT] = 2000;
-    health_put_difference(members, 6, HEALTH_ELECTION_TIMEOUT, &text);
+    health_put_setting_mismatch(members, 6, HEALTH_ELECTION_TIMEOUT, &text);
     assert_string_equal(buf_str(&text),
                         "raft.election_timeout has to be the same on all members, but "
                         "is 500ms on b, c, d and 1 more, and 2s on node 6");
@@ -272,11 +272,11 @@ static void a_new_copy_is_awaited_only_if_it_decides(void **state)
     struct buf line = BUF_INIT;
 
     (void)state;
-    all[2].members[1].disk = "slow";
+    all[2].members[1].disk_state = "slow";
     for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
         all[i].facts.members = all[i].members;
-        all[i].facts.proving_ms = 7;
-        assert_int_equal(judge(&all[i].facts, &line).proving_ms, i ? 0 : 7);
+        all[i].facts.probation_left_ms = 7;
+        assert_int_equal(judge(&all[i].facts, &line).probation_left_ms, i ? 0 : 7);
     }
     buf_done(&line);
 }

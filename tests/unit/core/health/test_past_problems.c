@@ -59,7 +59,7 @@ static struct problem *list(enum problem_code code, const char *subject, uint64_
     *p = (struct problem){.code = code,
                           .severity = problem_table[code].severity,
                           .age_ms = age_ms,
-                          .has_lasted = true};
+                          .is_past_delay = true};
     (void)snprintf(p->subject, sizeof p->subject, "%s", subject);
     (void)snprintf(p->text, sizeof p->text, "%s is in trouble", subject);
     return p;
@@ -97,21 +97,21 @@ static void an_outage_lasts_from_its_onset(void **state)
     (void)state;
     struct problem *p = list(PROBLEM_APPLICATION_DOWN, "billing", 10000);
 
-    p->has_lasted = false;
+    p->is_past_delay = false;
     look();
     assert_int_equal(w.h.count, 0);
-    p->has_lasted = true;
+    p->is_past_delay = true;
     look();
     pass(275000);
     assert_false(w.h.items[0].has_ended);
     clear();
-    assert_int_equal(w.h.items[0].since_ms, MIDNIGHT - 10000);
-    assert_int_equal(w.h.items[0].length_ms, 285000);
-    assert_true(w.h.count == 1 && w.begun == 1 && w.ended == 1 && !w.h.items[0].is_end_unseen);
+    assert_int_equal(w.h.items[0].began_at_ms, MIDNIGHT - 10000);
+    assert_int_equal(w.h.items[0].duration_ms, 285000);
+    assert_true(w.h.count == 1 && w.begun == 1 && w.ended == 1 && !w.h.items[0].is_end_unobserved);
 
-    const uint64_t edits = w.h.edits;
+    const uint64_t edits = w.h.edit_count;
     pass(3600000);
-    assert_int_equal(w.h.edits, edits);
+    assert_int_equal(w.h.edit_count, edits);
 }
 
 static void an_outage_ends_with_the_start_of_the_copy_that_lasts(void **state)
@@ -121,11 +121,11 @@ static void an_outage_ends_with_the_start_of_the_copy_that_lasts(void **state)
 
     look();
     pass(19500);
-    p->proving_ms = 9500;
+    p->probation_elapsed_ms = 9500;
     look();
     w.list.count = 0;
     pass(LOOK_MS);
-    assert_int_equal(w.h.items[0].length_ms, 20000);
+    assert_int_equal(w.h.items[0].duration_ms, 20000);
 }
 
 static void a_partial_list_ends_only_what_this_node_knows(void **state)
@@ -136,16 +136,16 @@ static void a_partial_list_ends_only_what_this_node_knows(void **state)
     list(PROBLEM_DISK_LOW, "n1", 0)->member = SELF;
     list(PROBLEM_NO_QUORUM, "", 5000);
     look();
-    w.list.is_partial = true;
+    w.list.lacks_leader_report = true;
     clear();
     pass(60000);
     assert_true(w.ended == 2 && w.h.items[2].has_ended && w.h.items[3].has_ended);
 
-    w.list.is_partial = false;
+    w.list.lacks_leader_report = false;
     list(PROBLEM_APPLICATION_DOWN, "billing", 70000);
     look();
-    assert_true(w.begun == 4 && !w.h.items[0].has_ended && w.h.items[0].length_ms == 70000);
-    assert_true(w.h.items[1].is_end_unseen && w.h.items[1].length_ms == 0);
+    assert_true(w.begun == 4 && !w.h.items[0].has_ended && w.h.items[0].duration_ms == 70000);
+    assert_true(w.h.items[1].is_end_unobserved && w.h.items[1].duration_ms == 0);
 }
 
 /* Makes a list with this many critical problems of one code, which push any warning out. */
@@ -159,10 +159,10 @@ static void flood(uint32_t first, uint32_t count)
         char name[16];
 
         (void)snprintf(name, sizeof name, "db%u", i);
-        problem_add(
-            &w.list,
-            &(struct problem_draft){.code = PROBLEM_LOCK_STUCK, .subject = problem_subject(name)},
-            "it is stuck");
+        problem_add(&w.list,
+                    &(struct problem_draft){.code = PROBLEM_LOCK_STUCK,
+                                            .subject = problem_subject_of_name(name)},
+                    "it is stuck");
     }
 }
 
@@ -181,7 +181,7 @@ static void the_history_has_what_a_full_list_leaves_out(void **state)
         pass(20000);
         assert_int_equal(w.h.count, recorded + i + 1);
         assert_true(w.h.items[recorded + i].has_ended);
-        assert_int_equal(w.h.items[recorded + i].length_ms, 14000);
+        assert_int_equal(w.h.items[recorded + i].duration_ms, 14000);
     }
 }
 
@@ -201,7 +201,8 @@ static void a_flood_ends_nothing_that_may_last_and_blocks_no_place(void **state)
 
 static void the_first_cause_is_kept_and_stored(void **state)
 {
-    const struct cause refused = {.code = CAUSE_CHECK_EXIT, .value = 7, .output = "refused"};
+    const struct cause refused = {
+        .code = CAUSE_CHECK_EXIT, .status_or_timeout = 7, .last_output_line = "refused"};
     struct problem *p = list(PROBLEM_APPLICATION_DOWN, "billing", 10000);
     struct buf saved = BUF_INIT;
 
@@ -211,7 +212,7 @@ static void the_first_cause_is_kept_and_stored(void **state)
     p->cause = refused;
     p->cause_member = 2;
     pass(1000);
-    p->cause = (struct cause){.code = CAUSE_SIGNAL, .value = 9};
+    p->cause = (struct cause){.code = CAUSE_SIGNAL, .status_or_timeout = 9};
     pass(1000);
     past_problems_encode(&w.h, &saved);
     restart(&saved, saved.size);
@@ -235,9 +236,9 @@ static void the_largest_history_fits_its_file(void **state)
         (void)snprintf(p->subject, sizeof p->subject, "%0*u", PROBLEM_SUBJECT_SIZE - 1, i);
         memset(p->text, 'a', sizeof p->text - 1);
         p->cause.code = CAUSE_UNIT_FAILED;
-        memset(p->cause.unit, 'a', sizeof p->cause.unit - 1);
-        memset(p->cause.result, 'a', sizeof p->cause.result - 1);
-        memset(p->cause.output, 'a', sizeof p->cause.output - 1);
+        memset(p->cause.unit_name, 'a', sizeof p->cause.unit_name - 1);
+        memset(p->cause.systemd_result, 'a', sizeof p->cause.systemd_result - 1);
+        memset(p->cause.last_output_line, 'a', sizeof p->cause.last_output_line - 1);
         look();
         clear();
     }
@@ -254,8 +255,8 @@ static void a_power_cut_keeps_most_of_the_length(void **state)
     uint32_t writes = 0;
 
     list(PROBLEM_APPLICATION_DOWN, "billing", 10000);
-    for (uint64_t edits = 0; w.now < 86400000; edits = w.h.edits, pass(LOOK_MS)) {
-        if (w.h.edits != edits) {
+    for (uint64_t edits = 0; w.now < 86400000; edits = w.h.edit_count, pass(LOOK_MS)) {
+        if (w.h.edit_count != edits) {
             saved.size = 0;
             past_problems_encode(&w.h, &saved);
             writes++;
@@ -264,8 +265,8 @@ static void a_power_cut_keeps_most_of_the_length(void **state)
     restart(&saved, saved.size);
     look();
     assert_in_range(writes, 1, 50);
-    assert_in_range(w.h.items[0].length_ms, 86400000 / 5 * 4, 86410000);
-    assert_true(w.h.items[0].has_ended && w.h.items[0].is_end_unseen && w.ended == 0);
+    assert_in_range(w.h.items[0].duration_ms, 86400000 / 5 * 4, 86410000);
+    assert_true(w.h.items[0].has_ended && w.h.items[0].is_end_unobserved && w.ended == 0);
     assert_string_equal(w.h.items[0].text, "billing is in trouble");
     buf_done(&saved);
 }
@@ -279,9 +280,9 @@ static void a_problem_that_outlasts_a_restart_is_one(void **state)
     list(PROBLEM_LOCK_DOWN, "db", 10000);
     look();
     pass(5000);
-    const uint64_t edits = w.h.edits;
-    past_problems_stop(&w.h);
-    assert_true(w.h.edits > edits);
+    const uint64_t edits = w.h.edit_count;
+    past_problems_before_stop(&w.h);
+    assert_true(w.h.edit_count > edits);
     past_problems_encode(&w.h, &saved);
     restart(&saved, saved.size);
     list(PROBLEM_APPLICATION_DOWN, "billing", 75000);
@@ -289,8 +290,8 @@ static void a_problem_that_outlasts_a_restart_is_one(void **state)
     look();
     clear();
     assert_int_equal(w.h.count, 3);
-    assert_true(w.h.items[0].length_ms == 15000 && w.h.items[0].is_end_unseen);
-    assert_true(w.h.items[1].length_ms == 75000 && !w.h.items[1].is_end_unseen);
+    assert_true(w.h.items[0].duration_ms == 15000 && w.h.items[0].is_end_unobserved);
+    assert_true(w.h.items[1].duration_ms == 75000 && !w.h.items[1].is_end_unobserved);
     buf_done(&saved);
 }
 
@@ -305,13 +306,13 @@ static void a_clock_that_jumps_changes_no_length(void **state)
         w.wall_ms += (uint64_t)jumps[i];
         pass(5000);
         clear();
-        assert_int_equal(w.h.items[i].length_ms, 15000);
-        assert_int_equal(w.h.items[i].since_ms, w.wall_ms - 15000);
+        assert_int_equal(w.h.items[i].duration_ms, 15000);
+        assert_int_equal(w.h.items[i].began_at_ms, w.wall_ms - 15000);
         pass(20000);
     }
     w.wall_ms -= 3600000;
     happen(PROBLEM_LOCK_DOWN, "db", 10000, false);
-    assert_true(w.h.count == 3 && w.h.items[2].length_ms == 10000);
+    assert_true(w.h.count == 3 && w.h.items[2].duration_ms == 10000);
 }
 
 static void a_pause_of_this_node_is_no_problem_of_another(void **state)
@@ -339,7 +340,7 @@ static void a_warning_that_becomes_critical_is_logged_again(void **state)
     look();
     p->severity = SEVERITY_WARNING;
     pass(5000);
-    assert_true(w.h.count == 1 && w.begun == 2 && w.h.items[0].length_ms == 10000);
+    assert_true(w.h.count == 1 && w.begun == 2 && w.h.items[0].duration_ms == 10000);
     assert_int_equal(w.h.items[0].severity, SEVERITY_CRITICAL);
 }
 
@@ -359,7 +360,7 @@ static void nothing_that_flaps_pushes_an_outage_out(void **state)
     }
     assert_int_equal(w.h.count, 2 * PAST_PROBLEMS_MAX + PAST_MINOR_MAX);
     assert_string_equal(w.h.items[0].subject, "billing");
-    assert_int_equal(w.h.items[1].length_ms, 285000);
+    assert_int_equal(w.h.items[1].duration_ms, 285000);
     assert_int_equal(w.h.items[2].code, PROBLEM_LOCK_PAUSED);
 }
 

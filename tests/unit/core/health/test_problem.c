@@ -14,7 +14,7 @@ static void add(struct problem_list *list, enum problem_code code, const char *s
                 bool is_minor)
 {
     const struct problem_draft draft = {
-        .code = code, .subject = problem_subject(subject), .is_minor = is_minor};
+        .code = code, .subject = problem_subject_of_name(subject), .is_minor = is_minor};
 
     problem_add(list, &draft, "%s is wrong", subject);
 }
@@ -34,7 +34,7 @@ static const struct problem *look(struct start_times *onsets, uint64_t now, enum
 static void tell(const struct start_times *from, uint64_t sent, struct start_times *to,
                  uint64_t now, bool is_of_leader)
 {
-    struct blob *told = start_times_send(from, sent);
+    struct blob *told = start_times_export_blob(from, sent);
 
     start_times_merge(to, told, now, is_of_leader);
     blob_unref(told);
@@ -108,7 +108,7 @@ static void names_without_rights_push_nothing_out(void **state)
     }
     add(&list, PROBLEM_LOCK_PAUSED, "last", false);
     assert_int_equal(list.count, PROBLEMS_MAX);
-    assert_int_equal(list.left_out, PROBLEMS_MAX + 2);
+    assert_int_equal(list.omitted_count, PROBLEMS_MAX + 2);
     assert_int_equal(list.items[0].severity, SEVERITY_CRITICAL);
     assert_string_equal(list.items[PROBLEMS_MAX - 2].subject, "first");
     assert_string_equal(list.items[PROBLEMS_MAX - 1].subject, "last");
@@ -123,13 +123,13 @@ static void subjects_are_escaped_or_hidden(void **state)
     add(&list, PROBLEM_LOCK_PAUSED, "a%\n\xff\xc3\xa4", false);
     assert_string_equal(list.items[0].subject, "a%25%0A%FF\xc3\xa4");
     assert_non_null(strstr(list.items[0].advice, "raftctl resume $'a%\\012\\377\xc3\xa4'."));
-    list.hides_locks = true;
+    list.hides_lock_names = true;
     add(&list, PROBLEM_LOCK_PAUSED, "secret", false);
     assert_string_equal(list.items[1].subject, "");
     assert_string_equal(list.items[1].text, "a lock is paused, so no other host takes over");
     assert_null(strstr(list.items[1].advice, "secret"));
     memset(name, 1, sizeof name);
-    assert_in_range(strlen(problem_name(cursor_over(name, sizeof name)).text), 250, 255);
+    assert_in_range(strlen(problem_escape_name(cursor_over(name, sizeof name)).text), 250, 255);
 }
 
 static void the_advice_can_be_pasted(void **state)
@@ -176,8 +176,8 @@ static void a_maintenance_hides_only_what_it_causes(void **state)
         {{.code = PROBLEM_MEMBER_DRAINED, .member = 2, .age_ms = 40000}, true},
         {{.code = PROBLEM_LOCK_NO_STANDBY, .age_ms = 40000}, true},
         {{.code = PROBLEM_MEMBER_SILENT, .member = 3, .age_ms = 20000}, true},
-        {{.code = PROBLEM_LINK_MISSING, .member = 3, .other_member = 2}, false},
-        {{.code = PROBLEM_LINK_MISSING, .member = 3, .other_member = 1}, true},
+        {{.code = PROBLEM_LINK_MISSING, .member = 3, .link_peer = 2}, false},
+        {{.code = PROBLEM_LINK_MISSING, .member = 3, .link_peer = 1}, true},
         {{.code = PROBLEM_DISK_LOW, .member = 2, .age_ms = 20000}, true},
         {{.code = PROBLEM_LOCK_DOWN, .age_ms = 20000}, true},
     };
@@ -185,7 +185,8 @@ static void a_maintenance_hides_only_what_it_causes(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         problem_list_clear(&list);
-        list.context = (struct problem_context){.maintained = 2, .maintenance_ms = 30000};
+        list.context =
+            (struct problem_context){.member_in_maintenance = 2, .maintenance_age_ms = 30000};
         problem_add(&list, &cases[i].draft, "it is wrong");
         assert_int_equal(list.count, cases[i].is_listed);
     }
@@ -203,15 +204,15 @@ static void an_explained_outage_is_only_a_warning(void **state)
     list.context.has_regained_quorum = true;
     problem_add(&list, &stopped, "it is down");
     problem_add(&list, &missing, "it is down");
-    assert_true(list.items[0].severity == SEVERITY_CRITICAL && !list.items[0].is_consequence);
-    assert_true(list.items[1].severity == SEVERITY_WARNING && list.items[1].is_consequence);
+    assert_true(list.items[0].severity == SEVERITY_CRITICAL && !list.items[0].is_from_quorum_loss);
+    assert_true(list.items[1].severity == SEVERITY_WARNING && list.items[1].is_from_quorum_loss);
 
     problem_list_clear(&list);
     list.context.is_new_cluster = true;
     problem_add(&list, &stopped, "it is down");
     problem_add(&list, &missing, "it is down");
-    assert_true(list.items[0].severity == SEVERITY_CRITICAL && !list.items[0].is_consequence);
-    assert_true(list.items[1].severity == SEVERITY_WARNING && !list.items[1].has_lasted);
+    assert_true(list.items[0].severity == SEVERITY_CRITICAL && !list.items[0].is_from_quorum_loss);
+    assert_true(list.items[1].severity == SEVERITY_WARNING && !list.items[1].is_past_delay);
 }
 
 int main(void)

@@ -28,7 +28,7 @@ static void run(uint64_t duration_ms)
 static void begin(enum service_phase phase, uint64_t duration_ms)
 {
     present = (struct service_observation){
-        .phase = phase, .member = phase > SERVICE_PHASE_MISSING, .has_check = true};
+        .phase = phase, .member = phase > SERVICE_PHASE_MISSING, .has_health_check = true};
     run(duration_ms);
 }
 
@@ -38,9 +38,9 @@ static void pass_check(uint64_t duration_ms)
     run(duration_ms);
 }
 
-static void end(enum service_ending how)
+static void end(enum service_end_kind how)
 {
-    service_record_end(status, &(struct service_end){.how = how, .member = 1}, now);
+    service_record_end(status, &(struct service_end){.kind = how, .member = 1}, now);
 }
 
 static void start_in(uint64_t startup_ms)
@@ -55,9 +55,9 @@ static void start_in(uint64_t startup_ms)
 static void assert_critical_after(uint64_t duration_ms)
 {
     run(duration_ms - SECOND);
-    assert_false(service_is_down(status, now));
+    assert_false(service_is_critically_down(status, now));
     run(2 * SECOND);
-    assert_true(service_is_down(status, now));
+    assert_true(service_is_critically_down(status, now));
 }
 
 static void a_failure_counts_however_late_it_is_reported(void **)
@@ -100,21 +100,21 @@ static void an_ordered_move_has_the_whole_allowance(void **)
     start_in(SECOND);
     end(SERVICE_END_ORDERED);
     begin(SERVICE_PHASE_STARTS, 5 * MINUTE);
-    assert_false(service_is_down(status, now));
+    assert_false(service_is_critically_down(status, now));
 }
 
 static void a_restart_in_place_has_the_whole_allowance(void **)
 {
     start_in(SECOND);
     present.phase = SERVICE_PHASE_STARTS;
-    present.start_ms = 30 * SECOND;
+    present.start_timeout_ms = 30 * SECOND;
     assert_critical_after(41 * SECOND);
 }
 
 static void an_own_move_has_10_s_or_twice_the_start_up_time(void **)
 {
     start_in(SECOND);
-    service_record_own_move(status, now);
+    service_record_auto_move(status, now);
     begin(SERVICE_PHASE_STARTS, 0);
     assert_critical_after(10 * SECOND);
 
@@ -123,7 +123,8 @@ static void an_own_move_has_10_s_or_twice_the_start_up_time(void **)
     end(SERVICE_END_OWN_MOVE);
     begin(SERVICE_PHASE_STARTS, 0);
     assert_critical_after(40 * SECOND);
-    assert_in_range(service_age_ms(status, SERVICE_WENT_DOWN, now), 70 * SECOND, 72 * SECOND);
+    assert_in_range(service_ms_since_event(status, SERVICE_WENT_DOWN, now), 70 * SECOND,
+                    72 * SECOND);
 }
 
 /* In any other cluster, the missing service is a critical problem, which a mere start does not
@@ -135,11 +136,11 @@ static void a_late_first_start_keeps_its_allowance_in_a_new_cluster(void **)
         begin(SERVICE_PHASE_MISSING, 0);
         present.is_new_cluster = is_new;
         run(MINUTE);
-        assert_true(service_is_down(status, now));
+        assert_true(service_is_critically_down(status, now));
         begin(SERVICE_PHASE_STARTS, SECOND);
-        service_record_own_move(status, now);
+        service_record_auto_move(status, now);
         run(30 * SECOND);
-        assert_int_equal(service_is_down(status, now), !is_new);
+        assert_int_equal(service_is_critically_down(status, now), !is_new);
     }
 }
 
@@ -148,15 +149,15 @@ static void a_restart_loop_is_down_whatever_the_status_and_the_wait(void **)
 {
     static const uint64_t waits_ms[] = {SECOND, 90 * SECOND, 40 * MINUTE};
 
-    for (enum service_ending how = SERVICE_END_FAILED; how <= SERVICE_END_STOPPED; how++) {
+    for (enum service_end_kind how = SERVICE_END_FAILED; how <= SERVICE_END_STOPPED; how++) {
         for (size_t i = 0; i < sizeof waits_ms / sizeof *waits_ms; i++) {
             start_in(SECOND);
             for (int starts = 0; starts < 9; starts++) {
                 end(how);
                 begin(SERVICE_PHASE_UNKNOWN, waits_ms[i]);
-                assert_true(starts < 6 || service_is_down(status, now));
+                assert_true(starts < 6 || service_is_critically_down(status, now));
                 begin(SERVICE_PHASE_STARTS, 3 * SECOND);
-                assert_true(starts < 6 || service_is_down(status, now));
+                assert_true(starts < 6 || service_is_critically_down(status, now));
             }
         }
     }
@@ -177,12 +178,12 @@ static void an_operator_can_stop_a_restart_loop(void **)
 /* Each standby is stopped just after it has taken over. The end of a sidecar looks like a crash. */
 static void a_stop_of_one_host_after_the_other_is_no_restart_loop(void **)
 {
-    static const enum service_ending endings[] = {SERVICE_END_STOPPED, SERVICE_END_FAILED};
+    static const enum service_end_kind endings[] = {SERVICE_END_STOPPED, SERVICE_END_FAILED};
 
     for (size_t i = 0; i < sizeof endings / sizeof *endings; i++) {
         start_in(SECOND);
         for (uint32_t id = 1; id <= 5; id++) {
-            service_record_end(status, &(struct service_end){endings[i], id, .hosts = 5}, now);
+            service_record_end(status, &(struct service_end){endings[i], id, .host_count = 5}, now);
             begin(SERVICE_PHASE_STARTS, POLL_MS);
         }
         begin(SERVICE_PHASE_GONE, 6 * SECOND);
@@ -200,18 +201,18 @@ static struct service_table table_with(enum service_state state, uint64_t term, 
     r->status.state = state;
     r->status.at[SERVICE_WENT_DOWN] = at - MINUTE;
     services_end_poll(&t, term, false, at);
-    t.began_at = at - MINUTE;
+    t.history_began_at = at - MINUTE;
     return t;
 }
 
 static void ages_survive_the_way_to_another_clock(void **)
 {
     struct service_table leader = table_with(SERVICE_DOWN, 3, 100 * MINUTE), follower = {};
-    struct blob *sent = services_send(&leader, 101 * MINUTE);
+    struct blob *sent = services_export_blob(&leader, 101 * MINUTE);
 
-    services_adopt(&follower, sent, SECOND);
-    const struct service_status *s = &services_get(&follower, 1)->status;
-    assert_int_equal(service_age_ms(s, SERVICE_WENT_DOWN, SECOND), 2 * MINUTE);
+    services_adopt_from_leader(&follower, sent, SECOND);
+    const struct service_status *s = &services_find_by_key(&follower, 1)->status;
+    assert_int_equal(service_ms_since_event(s, SERVICE_WENT_DOWN, SECOND), 2 * MINUTE);
     assert_true(s->at[SERVICE_COUNTS] == SERVICE_NEVER);
     blob_unref(sent);
     services_done(&leader);
@@ -222,11 +223,11 @@ static enum service_state inherited(service_time polled_at, service_time sent_at
 {
     struct service_table leader = table_with(SERVICE_UP, 3, 10 * SECOND),
                          follower = table_with(SERVICE_DOWN, 3, polled_at);
-    struct blob *sent = services_send(&follower, sent_at);
+    struct blob *sent = services_export_blob(&follower, sent_at);
 
     services_end_poll(&leader, 4, true, 20 * SECOND);
-    services_inherit(&leader, sent, 4, sent_at);
-    const enum service_state state = services_get(&leader, 1)->status.state;
+    services_adopt_from_follower(&leader, sent, 4, sent_at);
+    const enum service_state state = services_find_by_key(&leader, 1)->status.state;
     blob_unref(sent);
     services_done(&leader);
     services_done(&follower);
@@ -246,14 +247,14 @@ static void a_table_that_has_just_begun_loses_to_an_older_one(void **)
     struct service_table leader = table_with(SERVICE_UP, 3, 10 * SECOND),
                          follower = table_with(SERVICE_DOWN, 3, 5 * SECOND);
 
-    leader.began_at = leader.polled_at;
-    struct blob *report = services_send(&leader, 11 * SECOND);
-    services_adopt(&follower, report, 11 * SECOND);
-    assert_int_equal(services_get(&follower, 1)->status.state, SERVICE_DOWN);
+    leader.history_began_at = leader.polled_at;
+    struct blob *report = services_export_blob(&leader, 11 * SECOND);
+    services_adopt_from_leader(&follower, report, 11 * SECOND);
+    assert_int_equal(services_find_by_key(&follower, 1)->status.state, SERVICE_DOWN);
 
-    struct blob *row = services_send(&follower, 11 * SECOND);
-    services_inherit(&leader, row, 4, 11 * SECOND);
-    assert_int_equal(services_get(&leader, 1)->status.state, SERVICE_DOWN);
+    struct blob *row = services_export_blob(&follower, 11 * SECOND);
+    services_adopt_from_follower(&leader, row, 4, 11 * SECOND);
+    assert_int_equal(services_find_by_key(&leader, 1)->status.state, SERVICE_DOWN);
     blob_unref(report);
     blob_unref(row);
     services_done(&leader);

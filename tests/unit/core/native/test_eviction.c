@@ -33,7 +33,7 @@ static void open_line(void **state, uint64_t ttl_ms)
     desk_native(&holder, desk.port, NATIVE_LOCK, "a", "first", request, 0);
     (void)desk_answer(&holder);
     desk_native(&waiter, desk.port, NATIVE_LOCK, "a", "second", request, HOUR_MS);
-    desk_until(state_keys(state_now()) == 2);
+    desk_until(state_key_count(state_now()) == 2);
 }
 
 static void the_lock_moves_when_the_last_renewal_has_expired(void **state)
@@ -61,12 +61,12 @@ static void an_evicted_holder_is_told_and_may_write_and_release(void **state)
 
     open_line(state, HOUR_MS);
     assert_true(state_get(state_now(), "a/1", 3, &key));
-    const struct admin_request fence = {.fence_set = true, .fence = key.create_revision};
+    const struct admin_request fence = {.has_fence = true, .fence = key.create_revision};
     desk_native(&stream, desk.socket, NATIVE_WATCH_HOLDER, "a", NULL, LEASE(1), 0);
     desk_until(stream.messages == 1);
     assert_int_equal(desk_failure(ask(NATIVE_EVICT, "b", NONE)), -RD_ENOT_FOUND);
     assert_int_equal(desk_failure(ask(NATIVE_EVICT, "a",
-                                      (struct admin_request){.fence_set = true, .fence = 999})),
+                                      (struct admin_request){.has_fence = true, .fence = 999})),
                      -RD_ESTALE_FENCE);
     (void)desk_answer(ask(NATIVE_EVICT, "a", fence));
     desk_until(stream.messages == 2);
@@ -80,7 +80,7 @@ static void an_evicted_holder_is_told_and_may_write_and_release(void **state)
     assert_int_equal(state_revision(state_now()), revision);
 
     struct admin_request locked = fence;
-    locked.lock = blob_copy("a", 1);
+    locked.fence_lock_name = blob_copy("a", 1);
     desk_native(&c, desk.port, NATIVE_PUT, "k", "v", locked, 0);
     (void)desk_answer(&c);
     assert_non_null(waiter.call);
@@ -90,7 +90,7 @@ static void an_evicted_holder_is_told_and_may_write_and_release(void **state)
     assert_int_equal(lease_is_evicted(state_now(), 1), false);
 }
 
-static struct state_answer *range_of_all(struct state_query query)
+static struct state_answer *range_of_all(struct state_range_query query)
 {
     const struct state_op all = {.type = STATE_OP_RANGE,
                                  .key = (const uint8_t *)"",
@@ -99,10 +99,10 @@ static struct state_answer *range_of_all(struct state_query query)
                                  .end_size = 1,
                                  .query = query};
     struct state_answer *found = mem_zalloc(sizeof *found);
-    struct blob *txn = state_txn_of(NULL, &all);
+    struct blob *txn = state_txn_encode_single(NULL, &all);
     struct state_result result;
 
-    state_read(state_now(), txn->data, txn->size, &result, found);
+    state_run_read_txn(state_now(), txn->data, txn->size, &result, found);
     assert_int_equal(result.code, 0);
     blob_unref(txn);
     return found;
@@ -115,26 +115,27 @@ static void no_client_sees_the_key_of_an_eviction(void **state)
 
     (void)candidate_flag_op(STATE_OP_PUT, CANDIDATE_FLAG_EVICTED, 1, &own);
     open_line(state, HOUR_MS);
-    const struct state_query queries[] = {
+    const struct state_range_query queries[] = {
         {0}, {.limit = 2}, {.revision = state_revision(state_now())}};
     desk_native(&stream, desk.socket, NATIVE_WATCH, "", NULL,
-                (struct admin_request){.prefix = true}, 0);
+                (struct admin_request){.is_prefix_watch = true}, 0);
     (void)desk_answer(ask(NATIVE_EVICT, "a", NONE));
     assert_true(lease_is_evicted(state_now(), 1) && state_lock_queue_count(state_now()) == 1);
-    assert_int_equal(state_keys(state_now()), 2);
+    assert_int_equal(state_key_count(state_now()), 2);
     assert_null(strstr(desk_answer(ask(NATIVE_LIST, NULL, NONE)), "raftd"));
     assert_has(desk_answer(ask(NATIVE_LEASES, NULL, LEASE(1))), "\"keys\":[\"a/1\"]");
     for (size_t i = 0; i < sizeof queries / sizeof *queries; i++) {
         struct state_answer *found = range_of_all(queries[i]);
 
-        assert_true(found->keys_count == 2 && found->steps[0].count == 2 && !found->steps[0].more);
+        assert_true(found->keys_count == 2 && found->steps[0].matched_count == 2 &&
+                    !found->steps[0].has_more_keys);
         answer_free(found);
     }
     for (enum native_op op = NATIVE_GET; op <= NATIVE_DELETE; op++) {
         struct admin_request request = {.key = blob_copy(own.bytes, own.size)};
 
-        desk_start(&c, native_call(desk.port, &native_methods[op], &request,
-                                   &(struct native_options){0}, desk_sink(NULL), &c));
+        desk_start(&c, native_call_new(desk.port, &native_methods[op], &request,
+                                       &(struct native_options){0}, desk_sink(NULL), &c));
         assert_int_equal(desk_failure(&c), -RD_EPERMISSION);
     }
     assert_null(strstr(stream.text, "  ")); /* an event whose key begins with a zero byte */
@@ -172,12 +173,12 @@ static void a_loss_evicts_all_contestants(void **state)
                                     .key_size = (uint16_t)strlen(keys[i].key),
                                     .lease = keys[i].lease});
     }
-    eviction_after_loss(s, 1000, NULL);
-    assert_true(state_revision(s) == 1000 && state_keys(s) == KEYS);
+    eviction_after_data_loss(s, 1000, NULL);
+    assert_true(state_revision(s) == 1000 && state_key_count(s) == KEYS);
     apply(&w, (struct state_op){.type = STATE_OP_GRANT, .lease = 6, .ttl_s = 9});
     for (uint64_t id = 1; id <= 6; id++) {
         assert_int_equal(lease_is_evicted(s, id), id <= 3);
-        assert_int_equal(lease_predates_loss(s, id), id <= 5);
+        assert_int_equal(lease_predates_data_loss(s, id), id <= 5);
     }
     world_done(&w);
 }

@@ -15,7 +15,7 @@ static uint64_t revision(void)
 
 static uint64_t leases(void)
 {
-    return state_leases(state_at(desk.rig, desk.id));
+    return state_lease_count(state_at(desk.rig, desk.id));
 }
 
 static void lock(struct client *c, uint64_t ttl_ms, uint64_t wait_ms)
@@ -68,12 +68,12 @@ static void a_contestant_that_does_not_win_leaves_no_lease(void **state)
 
     lock(&c, HOUR_MS, HOUR_MS);
     desk_until(leases() == 2);
-    calls_abandon(c.call);
+    calls_mark_client_left(c.call);
     desk_until(leases() == 1);
 
     lock(&c, HOUR_MS, HOUR_MS);
     desk_until(leases() == 2);
-    calls_drain(desk.port);
+    calls_begin_shutdown(desk.port);
     assert_int_equal(desk_failure(&c), -RD_ENOT_READY);
     assert_int_equal(leases(), 1);
 }
@@ -135,16 +135,16 @@ static void a_node_that_is_behind_ends_calls_and_releases_locks(void **state)
     assert_int_equal(desk_failure(&waiter), -RD_ENO_LEADER);
     assert_int_equal(desk_failure(&watcher), -RD_ENO_LEADER);
     assert_has(watcher.why, "cannot apply");
-    desk_until(state_leases(state_at(desk.rig, 1)) == 1);
+    desk_until(state_lease_count(state_at(desk.rig, 1)) == 1);
 
     desk_native(&c, desk.port, NATIVE_PUT, "k", "v", NONE, 0);
     assert_int_equal(desk_failure(&c), -RD_ENO_LEADER);
     desk_native(&c, desk.port, NATIVE_WATCH, "k", NULL,
-                (struct admin_request){.after_set = true, .after = revision()}, 0);
+                (struct admin_request){.has_start_after = true, .start_after = revision()}, 0);
     assert_int_equal(desk_failure(&c), -RD_ENO_LEADER);
     desk_native(&c, desk.port, NATIVE_REVOKE, NULL, NULL, (struct admin_request){.lease = 1}, 0);
     assert_int_equal(desk_failure(&c), -RD_EUNKNOWN_OUTCOME);
-    assert_int_equal(state_leases(state_at(desk.rig, 1)), 0);
+    assert_int_equal(state_lease_count(state_at(desk.rig, 1)), 0);
 }
 
 /* The follower does not know the holder yet. */
@@ -159,10 +159,10 @@ static void a_fence_is_stale_only_after_a_read(void **state)
     uint64_t fence = succeeds(desk.rig, submit(desk.rig, 1, put_of("a/7", 7)))->result.revision;
     for (uint64_t wrong = 0; wrong < 2; wrong++) {
         const struct admin_request r = {
-            .lock = blob_copy("a", 1), .fence_set = true, .fence = fence + wrong};
+            .fence_lock_name = blob_copy("a", 1), .has_fence = true, .fence = fence + wrong};
 
         desk_native(&c, desk.socket, NATIVE_PUT, "k", "v", r, 0);
-        assert_int_equal(c.call->ask, ASK_READ);
+        assert_int_equal(c.call->node_request, ASK_READ);
         desk.rig->drop = NULL;
         assert_int_equal(desk_failure(&c), wrong ? -RD_ESTALE_FENCE : 0);
     }
@@ -198,7 +198,8 @@ static void the_last_event_of_a_revision_completes_it(void **state)
                                                    .value_size = sizeof large};
     txn->ops[txn->ops_count++] =
         (struct state_op){.type = STATE_OP_PUT, .key = (const uint8_t *)"x", .key_size = 1};
-    uint64_t first = succeeds(desk.rig, submit(desk.rig, 1, state_txn_blob(txn)))->result.revision;
+    uint64_t first =
+        succeeds(desk.rig, submit(desk.rig, 1, state_txn_to_blob(txn)))->result.revision;
     (void)succeeds(desk.rig, submit(desk.rig, 1, put_of("k", 0)));
     mem_free(txn);
     desk_run(1);
@@ -212,17 +213,17 @@ static void a_checkpoint_and_a_stop_tell_the_revision(void **state)
     struct client c, silent;
 
     desk_open(state, 1, 1);
-    desk_native(&c, desk.port, NATIVE_WATCH, "k", NULL, (struct admin_request){.progress = true},
-                0);
+    desk_native(&c, desk.port, NATIVE_WATCH, "k", NULL,
+                (struct admin_request){.wants_watch_progress = true}, 0);
     desk_native(&silent, desk.socket, NATIVE_WATCH, "k", NULL, NONE, 0);
     expect_news(&c, "", revision());
     desk_until(silent.messages);
     desk_put("other", 0);
-    calls_checkpoint(&desk.calls);
-    calls_checkpoint(&desk.calls);
+    calls_on_checkpoint(&desk.calls);
+    calls_on_checkpoint(&desk.calls);
     expect_news(&c, "", revision());
     desk_put("other", 0);
-    calls_drain(desk.port);
+    calls_begin_shutdown(desk.port);
     assert_int_equal(strtoull(desk_answer(&c) + 1, NULL, 10), revision());
     assert_true(silent.call && silent.messages == 1);
 }
@@ -235,9 +236,9 @@ static void a_watch_behind_the_history_says_where_that_begins(void **state)
     uint64_t before = revision();
     desk_put("k", 0);
     desk_put("k", 0);
-    node_compact(desk.calls.config.node, revision());
+    node_compact_history(desk.calls.config.node, revision());
     desk_native(&c, desk.port, NATIVE_WATCH, "k", NULL,
-                (struct admin_request){.after_set = true, .after = before}, 0);
+                (struct admin_request){.has_start_after = true, .start_after = before}, 0);
     assert_int_equal(desk_failure(&c), -RD_ECOMPACTED);
     assert_has(c.text, "{\"oldest_revision\":");
     assert_int_equal(desk.port->watches_cancelled, 1);
@@ -249,7 +250,7 @@ static void a_watch_after_a_revision_above_the_leaders_is_refused(void **state)
 
     desk_open(state, 3, 2);
     desk_native(&c, desk.port, NATIVE_WATCH, "k", NULL,
-                (struct admin_request){.after_set = true, .after = revision() + 1}, 0);
+                (struct admin_request){.has_start_after = true, .start_after = revision() + 1}, 0);
     assert_int_equal(desk_failure(&c), -RD_EFUTURE);
     assert_has(c.why, "after revision 2, but the cluster is at 1: list the keys again");
     assert_int_equal(c.messages, 0);
@@ -258,7 +259,7 @@ static void a_watch_after_a_revision_above_the_leaders_is_refused(void **state)
     uint64_t leaders = state_revision(state_at(desk.rig, 1));
     assert_true(revision() < leaders);
     desk_native(&c, desk.port, NATIVE_WATCH, "other", NULL,
-                (struct admin_request){.after_set = true, .after = leaders}, 0);
+                (struct admin_request){.has_start_after = true, .start_after = leaders}, 0);
     desk_run(500);
     assert_true(c.call && c.messages == 0);
     desk.rig->disk_held[2] = false;

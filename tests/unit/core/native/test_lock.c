@@ -1,5 +1,5 @@
 /* Random steps on the lock "m", compared with a model: lock.c, and lock_queue.c with
- * only_candidates. */
+ * counts_only_candidates. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -29,7 +29,7 @@ static uint64_t delayed_fence, seed;
 
 #define check(condition)                                                                           \
     if (!(condition)) {                                                                            \
-        fail_msg("seed %d, index %d: %s", (int)seed, (int)state_index(s), #condition);             \
+        fail_msg("seed %d, index %d: %s", (int)seed, (int)state_applied_index(s), #condition);     \
     }
 
 /* Takes the transaction. */
@@ -39,8 +39,9 @@ static struct state_result apply(struct blob *txn, struct state_answer *answer)
     struct state_result result;
 
     state_command_encode(
-        &(struct state_command){.quota = 1 << 30, .txn = txn->data, .txn_size = txn->size}, &entry);
-    state_apply(s, state_index(s) + 1, 1, entry.data, entry.size, &result, NULL, answer);
+        &(struct state_command){.quota_bytes = 1 << 30, .txn = txn->data, .txn_size = txn->size},
+        &entry);
+    state_apply(s, state_applied_index(s) + 1, 1, entry.data, entry.size, &result, NULL, answer);
     buf_done(&entry);
     blob_unref(txn);
     return result;
@@ -51,7 +52,7 @@ static void run(enum state_op_type type, const void *key, size_t key_size, uint6
     const struct state_op op = {
         .type = type, .key = key, .key_size = (uint16_t)key_size, .lease = lease, .ttl_s = 9};
 
-    check(apply(state_txn_of(NULL, &op), NULL).code == 0);
+    check(apply(state_txn_encode_single(NULL, &op), NULL).code == 0);
 }
 
 /* ---- The model ---- */
@@ -81,18 +82,18 @@ static bool holds(uint64_t place)
 static void enter(struct client *c)
 {
     struct state_answer *found = mem_zalloc(sizeof *found);
-    const struct state_result r = apply(lock_queue_enter(&c->contest, "v", 1, 0), found);
+    const struct state_result r = apply(lock_queue_enter_txn(&c->contest, "v", 1, 0), found);
 
     check(r.code == 0);
-    lock_queue_entered(&c->contest, found);
+    lock_queue_store_fence(&c->contest, found);
     answer_free(found);
     c->place = c->place ? c->place : r.revision;
-    check(c->contest.own.fence == c->place);
+    check(c->contest.own_key.fence == c->place);
 }
 
 static void resign(struct client *c)
 {
-    check(apply(lock_queue_resign(&c->contest), NULL).code == (c->place ? 0 : -RD_ECONFLICT));
+    check(apply(lock_queue_resign_txn(&c->contest), NULL).code == (c->place ? 0 : -RD_ECONFLICT));
     c->place = 0;
 }
 
@@ -106,8 +107,9 @@ static void revoke_lease(struct client *c)
 /* For a client of etcd, such a key keeps its place. */
 static void detach(struct client *c)
 {
-    if (c->contest.only_candidates) {
-        run(STATE_OP_PUT, c->contest.own.bytes, c->contest.own.size, state_index(s) % 2);
+    if (c->contest.counts_only_candidates) {
+        run(STATE_OP_PUT, c->contest.own_key.bytes, c->contest.own_key.size,
+            state_applied_index(s) % 2);
         c->place = 0;
     }
 }
@@ -115,13 +117,13 @@ static void detach(struct client *c)
 /* A client of etcd also waits for keys that are no contestants. */
 static void look(struct client *c)
 {
-    int verdict = lock_queue_check(&c->contest, s);
+    int verdict = lock_queue_check_position(&c->contest, s);
 
     check((verdict == -RD_ENO_LEASE) == !c->place);
     check(verdict != LOCK_QUEUE_HOLDS || holds(c->place));
     c->ahead = 0;
-    if (verdict == LOCK_QUEUE_WAITS && c->contest.only_candidates) {
-        c->ahead = c->contest.ahead.fence;
+    if (verdict == LOCK_QUEUE_WAITS && c->contest.counts_only_candidates) {
+        c->ahead = c->contest.key_ahead.fence;
         check(is_taken(c->ahead) && c->ahead < c->place);
     }
 }
@@ -129,7 +131,7 @@ static void look(struct client *c)
 static void give_up(struct client *c)
 {
     if (c->ahead) {
-        int code = apply(lock_queue_give_up(&c->contest), NULL).code;
+        int code = apply(lock_queue_stop_waiting_txn(&c->contest), NULL).code;
 
         check(code == (is_taken(c->ahead) ? 0 : -RD_ECONFLICT));
         c->place = code ? c->place : 0;
@@ -138,17 +140,20 @@ static void give_up(struct client *c)
 
 static void write_later(struct client *c)
 {
-    const struct admin_request r = {
-        .key = name, .value = name, .lock = name, .fence_set = true, .fence = c->contest.own.fence};
+    const struct admin_request r = {.key = name,
+                                    .value = name,
+                                    .fence_lock_name = name,
+                                    .has_fence = true,
+                                    .fence = c->contest.own_key.fence};
     struct buf txn = BUF_INIT;
     char why[200];
 
     if (delayed) {
         check(apply(blob_take(&delayed), NULL).code == (holds(delayed_fence) ? 0 : -RD_ECONFLICT));
     }
-    check(lock_fence_matches(s, r.lock, r.fence, why, sizeof why) == holds(r.fence));
+    check(lock_fence_matches(s, r.fence_lock_name, r.fence, why, sizeof why) == holds(r.fence));
     if (holds(r.fence)) {
-        check(native_txn(&r, STATE_OP_PUT, s, &txn) == 0);
+        check(native_encode_write_txn(&r, STATE_OP_PUT, s, &txn) == 0);
         delayed = blob_copy(txn.data, txn.size);
         delayed_fence = r.fence;
     }
@@ -174,7 +179,7 @@ static void begin(unsigned other_keys)
         clients[i] = (struct client){0};
         lock_queue_init(&clients[i].contest, name->data, name->size,
                         i ? 7ULL * i : STATE_LEASE_ID_MAX);
-        clients[i].contest.only_candidates = i < NATIVE;
+        clients[i].contest.counts_only_candidates = i < NATIVE;
         run(STATE_OP_GRANT, NULL, 0, clients[i].contest.lease);
     }
 }

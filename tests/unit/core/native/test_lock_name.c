@@ -16,8 +16,9 @@ static void apply(struct state *s, struct blob *txn)
     struct state_result result;
 
     state_command_encode(
-        &(struct state_command){.quota = 1 << 30, .txn = txn->data, .txn_size = txn->size}, &entry);
-    state_apply(s, state_index(s) + 1, 1, entry.data, entry.size, &result, NULL, NULL);
+        &(struct state_command){.quota_bytes = 1 << 30, .txn = txn->data, .txn_size = txn->size},
+        &entry);
+    state_apply(s, state_applied_index(s) + 1, 1, entry.data, entry.size, &result, NULL, NULL);
     assert_int_equal(result.code, 0);
     buf_done(&entry);
     blob_unref(txn);
@@ -26,8 +27,8 @@ static void apply(struct state *s, struct blob *txn)
 static int setup(void **state)
 {
     *state = state_new();
-    apply(*state,
-          state_txn_of(NULL, &(struct state_op){.type = STATE_OP_GRANT, .lease = 1, .ttl_s = 9}));
+    apply(*state, state_txn_encode_single(
+                      NULL, &(struct state_op){.type = STATE_OP_GRANT, .lease = 1, .ttl_s = 9}));
     return 0;
 }
 
@@ -42,22 +43,22 @@ static void hold(struct state *s, const char *name)
     char key[64];
     int size = snprintf(key, sizeof key, "%s/1", name);
 
-    apply(s, state_txn_of(NULL, &(struct state_op){.type = STATE_OP_PUT,
-                                                   .key = (const uint8_t *)key,
-                                                   .key_size = (uint16_t)size,
-                                                   .lease = 1}));
+    apply(s, state_txn_encode_single(NULL, &(struct state_op){.type = STATE_OP_PUT,
+                                                              .key = (const uint8_t *)key,
+                                                              .key_size = (uint16_t)size,
+                                                              .lease = 1}));
 }
 
 static const char *found(const struct state *s, const char *folded)
 {
     static char name[64];
     struct state_lock_queue line;
-    int code = lock_name_find(s, folded, &line);
+    int code = lock_find_by_host_name(s, folded, &line);
 
     if (code) {
         return err_name(code);
     }
-    (void)snprintf(name, sizeof name, "%.*s", line.name_size, line.first.key);
+    (void)snprintf(name, sizeof name, "%.*s", line.name_size, line.holder.key);
     return name;
 }
 

@@ -11,7 +11,7 @@
 #include "core/state/status_record.h"
 
 #define TO(id) ((struct admin_request){.member_id = (id)})
-#define LEASE(id) ((struct admin_request){.lease = (id), .yields = true})
+#define LEASE(id) ((struct admin_request){.lease = (id), .yields_when_asked = true})
 
 enum { LONG_S = 3600 };
 
@@ -40,8 +40,8 @@ static void enter(uint64_t lease, raft_id member, bool yields, uint64_t ttl_s)
 
     lock_queue_init(&contest, "a", 1, lease);
     contest.member = member;
-    contest.yields = yields;
-    apply(lock_queue_enter(&contest, NULL, 0, ttl_s));
+    contest.yields_when_asked = yields;
+    apply(lock_queue_enter_txn(&contest, NULL, 0, ttl_s));
 }
 
 static void evict(uint64_t lease)
@@ -50,7 +50,7 @@ static void evict(uint64_t lease)
     const struct state_op put =
         candidate_flag_op(STATE_OP_PUT, CANDIDATE_FLAG_EVICTED, lease, &key);
 
-    apply(state_txn_of(NULL, &put));
+    apply(state_txn_encode_single(NULL, &put));
 }
 
 /* The leases in the line, with ! after one that is asked, and * after one that is chosen. */
@@ -60,13 +60,13 @@ static const char *line_text(void)
     struct state_lock_queue line;
     size_t size = 0;
 
-    assert_true(state_lock_queue_from(state_now(), "a", 1, &line));
-    struct state_kv kv = line.first;
+    assert_true(state_first_lock_queue_from(state_now(), "a", 1, &line));
+    struct state_kv kv = line.holder;
     do {
         const struct candidate_flags marks = candidate_flags_find(state_now(), kv.lease);
 
         size += (size_t)snprintf(text + size, sizeof text - size, "%u%s%s", (unsigned)kv.lease,
-                                 marks.is_asked ? "!" : "", marks.is_starting ? "*" : "");
+                                 marks.is_asked_to_yield ? "!" : "", marks.is_starting ? "*" : "");
     } while (state_candidate_after(state_now(), kv.key, kv.key_size, &kv));
     return text;
 }
@@ -116,10 +116,11 @@ static void a_transfer_passes_the_contestants_in_between(void **state)
     assert_has(desk_answer(ask(NATIVE_REVOKE, LEASE(1))), "\"deleted\":1,");
 
     assert_has(desk_answer(ask(NATIVE_HOLD, LEASE(3))), "\"starting\":true");
-    (void)desk_answer(
-        ask(NATIVE_HOLD, (struct admin_request){.lease = 3, .yields = true, .runs = true}));
+    (void)desk_answer(ask(
+        NATIVE_HOLD,
+        (struct admin_request){.lease = 3, .yields_when_asked = true, .work_is_running = true}));
     desk_until(strcmp(line_text(), "34") == 0);
-    assert_int_equal(state_keys(state_now()), 2);
+    assert_int_equal(state_key_count(state_now()), 2);
 }
 
 static void a_move_without_a_suitable_contestant_changes_nothing(void **state)
@@ -131,9 +132,9 @@ static void a_move_without_a_suitable_contestant_changes_nothing(void **state)
     enter(2, 2, false, LONG_S);
     assert_refused(TO(3), -RD_ENO_TARGET, "no other candidate waits on ");
     assert_refused(TO(9), -RD_ENOT_FOUND, "node 9 is not a member");
-    assert_refused((struct admin_request){.text = "web9"}, -RD_ENOT_FOUND,
+    assert_refused((struct admin_request){.text_argument = "web9"}, -RD_ENOT_FOUND,
                    "no member has the name 'web9'");
-    assert_refused((struct admin_request){.fence_set = true, .fence = 999}, -RD_ESTALE_FENCE,
+    assert_refused((struct admin_request){.has_fence = true, .fence = 999}, -RD_ESTALE_FENCE,
                    "999");
     enter(3, 3, true, LONG_S);
     assert_refused(TO(3), -RD_ENO_TARGET, "cannot be asked to give up its place");
@@ -194,8 +195,10 @@ static void a_contestant_that_asks_for_the_move_need_not_confirm(void **state)
 /* Returns the choice in the answer. */
 static uint64_t hold_consulting(uint64_t lease, uint64_t confirms)
 {
-    const struct admin_request hold = {
-        .lease = lease, .yields = true, .record_flags = CANDIDATE_RETESTS, .confirms = confirms};
+    const struct admin_request hold = {.lease = lease,
+                                       .yields_when_asked = true,
+                                       .status_record_flags = CANDIDATE_RETESTS,
+                                       .confirmed_choice = confirms};
     struct client renewal;
 
     desk_native(&renewal, desk.socket, NATIVE_HOLD, "a", NULL, hold, 0);
@@ -225,14 +228,14 @@ static struct client *ask_for_10_s(enum native_op op, struct admin_request reque
 /* It shows that it is alive, and confirms nothing new. */
 static uint64_t await_choice(uint64_t lease, uint64_t confirmed)
 {
-    desk_until(candidate_flags_find(state_now(), lease).chosen_at > confirmed);
+    desk_until(candidate_flags_find(state_now(), lease).chosen_revision > confirmed);
     return hold_consulting(lease, confirmed);
 }
 
 static void each_move_waits_for_a_fresh_answer_of_the_provider(void **state)
 {
     line_up_consulting(state, 2);
-    (void)ask_for_10_s(NATIVE_DRAIN, (struct admin_request){.replaces = 1});
+    (void)ask_for_10_s(NATIVE_DRAIN, (struct admin_request){.replaced_member_id = 1});
     const uint64_t first = await_choice(2, 0);
     (void)hold_consulting(2, first);
     (void)desk_answer(&c);
@@ -286,14 +289,14 @@ static void the_first_of_two_slow_providers_decides(void **state)
 static void a_drained_holder_relies_on_the_check_before_the_drain(void **state)
 {
     line_up_consulting(state, 3);
-    (void)ask_for_10_s(NATIVE_DRAIN, (struct admin_request){.replaces = 1});
+    (void)ask_for_10_s(NATIVE_DRAIN, (struct admin_request){.replaced_member_id = 1});
     (void)await_choice(2, 0);
     const uint64_t choice = await_choice(3, 0);
     (void)hold_consulting(3, choice);
     (void)desk_answer(&c);
 
     (void)grant(desk.rig, 9);
-    (void)ask_for_10_s(NATIVE_DRAIN, (struct admin_request){.replaces = 1, .lease = 9});
+    (void)ask_for_10_s(NATIVE_DRAIN, (struct admin_request){.replaced_member_id = 1, .lease = 9});
     (void)await_choice(3, choice);
     (void)desk_answer(&c);
     assert_string_equal(line_text(), "1!3*");
@@ -302,15 +305,16 @@ static void a_drained_holder_relies_on_the_check_before_the_drain(void **state)
 /* After a reload. A choice would run --ready as for a planned move. */
 static void a_second_entry_stores_the_note_and_is_no_choice(void **state)
 {
-    struct admin_request entry = {.lease = 2, .yields = true, .record_flags = CANDIDATE_STARTS};
+    struct admin_request entry = {
+        .lease = 2, .yields_when_asked = true, .status_record_flags = CANDIDATE_STARTS};
 
     line_up_consulting(state, 1);
     (void)grant(desk.rig, 2);
     (void)desk_answer(ask(NATIVE_ENTER, entry));
-    entry.record_flags |= CANDIDATE_RETESTS;
+    entry.status_record_flags |= CANDIDATE_RETESTS;
     (void)desk_answer(ask(NATIVE_ENTER, entry));
     assert_int_equal(status_record_find(state_now(), cursor_over("a", 1), 2).flags,
-                     entry.record_flags);
+                     entry.status_record_flags);
     assert_int_equal(hold_consulting(2, 0), 0);
     assert_string_equal(line_text(), "12*");
 }
@@ -332,7 +336,8 @@ static void a_step_down_prefers_another_member_with_a_program(void **state)
     enter(3, 2, true, LONG_S);
     enter(4, 3, true, LONG_S);
     (void)desk_answer(
-        ask(NATIVE_HOLD, (struct admin_request){.lease = 3, .yields = true, .unfit = true}));
+        ask(NATIVE_HOLD,
+            (struct admin_request){.lease = 3, .yields_when_asked = true, .host_is_unfit = true}));
     desk_until(candidate_flags_find(state_now(), 3).is_unfit);
     assert_refused(TO(2), -RD_ENO_TARGET, "cannot run its program");
     (void)ask(NATIVE_MOVE, TO(0));
@@ -345,20 +350,21 @@ static void a_late_move_neither_passes_nor_asks_another_holder(void **state)
 {
     desk_open(state, 3, 2);
     for (uint64_t steps = 1, lease = 10; steps < 6; steps++, lease += 10) {
-        apply(state_txn_of(NULL, &(struct state_op){.type = STATE_OP_DELETE,
-                                                    .key = (const uint8_t *)"a",
-                                                    .key_size = 1,
-                                                    .end = (const uint8_t *)"b",
-                                                    .end_size = 1}));
+        apply(state_txn_encode_single(NULL, &(struct state_op){.type = STATE_OP_DELETE,
+                                                               .key = (const uint8_t *)"a",
+                                                               .key_size = 1,
+                                                               .end = (const uint8_t *)"b",
+                                                               .end_size = 1}));
         enter(lease, 1, true, LONG_S);
         enter(lease + 1, 2, steps > 2, LONG_S);
         enter(lease + 2, 3, false, LONG_S);
         (void)ask(NATIVE_MOVE, TO(3));
-        desk_until(!c.call || c.call->steps >= (steps > 2 ? steps - 2 : steps));
-        apply(state_txn_of(NULL, &(struct state_op){.type = STATE_OP_REVOKE, .lease = lease}));
+        desk_until(!c.call || c.call->steps_taken >= (steps > 2 ? steps - 2 : steps));
+        apply(state_txn_encode_single(NULL,
+                                      &(struct state_op){.type = STATE_OP_REVOKE, .lease = lease}));
         desk_until(!c.call);
         assert_int_equal(strtoul(line_text(), NULL, 10) / (steps > 2 ? 1 : 100), lease + 1);
-        assert_int_equal(candidate_flags_find(state_now(), lease + 1).is_asked, steps > 2);
+        assert_int_equal(candidate_flags_find(state_now(), lease + 1).is_asked_to_yield, steps > 2);
     }
 }
 
@@ -371,7 +377,7 @@ static void a_step_down_asks_only_the_holder_that_it_has_found(void **state)
     desk_run(100);
     (void)ask(NATIVE_MOVE, TO(0));
     desk_until(candidate_flags_find(state_now(), 2).is_starting);
-    apply(state_txn_of(NULL, &(struct state_op){.type = STATE_OP_REVOKE, .lease = 1}));
+    apply(state_txn_encode_single(NULL, &(struct state_op){.type = STATE_OP_REVOKE, .lease = 1}));
     assert_int_equal(desk_failure(&c), -RD_ETRANSFER);
     assert_string_equal(line_text(), "2*3");
 }
@@ -383,7 +389,7 @@ static void a_move_looks_at_100_contestants(void **state)
         enter(lease, lease < 102 ? 1 : 3, lease < 102, LONG_S);
     }
     assert_refused(TO(3), -RD_ENO_TARGET, "none of the first 100");
-    apply(state_txn_of(NULL, &(struct state_op){.type = STATE_OP_REVOKE, .lease = 2}));
+    apply(state_txn_encode_single(NULL, &(struct state_op){.type = STATE_OP_REVOKE, .lease = 2}));
     (void)desk_answer(ask(NATIVE_MOVE, TO(3)));
     assert_string_equal(line_text(), "1!102");
 }
@@ -395,7 +401,7 @@ static void a_second_lock_of_a_lease_changes_nothing_for_the_first(void **state)
     desk_native(&c, desk.port, NATIVE_LOCK, "b", "v", (struct admin_request){.lease = 1}, 0);
     (void)desk_answer(&c);
     assert_true(candidate_flags_find(state_now(), 1).member == 1 &&
-                candidate_flags_find(state_now(), 1).yields);
+                candidate_flags_find(state_now(), 1).yields_when_asked);
     desk_native(&c, desk.port, NATIVE_MOVE, "b", NULL, TO(0), 0);
     assert_int_equal(desk_failure(&c), -RD_ETRANSFER_FAILED);
 }
@@ -411,7 +417,7 @@ static void a_release_is_repeated_until_the_quorum_is_back(void **state)
     assert_int_not_equal(desk_failure(ask(NATIVE_REVOKE, (struct admin_request){.lease = 2})), 0);
     desk_run(20000);
     rig_cut(desk.rig, 2, false);
-    desk_until(!state_lease(state_now(), 1));
+    desk_until(!state_find_lease(state_now(), 1));
     desk_run(1000);
     assert_string_equal(line_text(), "2");
 }
@@ -431,7 +437,7 @@ static void a_release_passes_a_contestant_whose_member_has_just_failed(void **st
     assert_has(c.text, "\"released\":\"a\"");
     desk_run(100);
     assert_string_equal(line_text(), "45");
-    assert_non_null(state_lease(state_now(), 2));
+    assert_non_null(state_find_lease(state_now(), 2));
 }
 
 static void assert_release_leaves(uint64_t lease, const char *line)
@@ -490,7 +496,7 @@ static void a_late_release_passes_no_holder(void **state)
 static void a_removal_passes_the_contestants_of_its_member_and_keeps_them_out(void **state)
 {
     const struct admin_request entry = {
-        .lease = 2, .yields = true, .record_flags = CANDIDATE_DRAINABLE};
+        .lease = 2, .yields_when_asked = true, .status_record_flags = CANDIDATE_DRAINABLE};
 
     desk_open(state, 3, 2);
     enter(1, 1, true, LONG_S);
@@ -498,9 +504,10 @@ static void a_removal_passes_the_contestants_of_its_member_and_keeps_them_out(vo
     enter(3, 3, true, LONG_S);
     enter(4, 2, true, LONG_S);
     (void)grant(desk.rig, 9);
-    (void)desk_answer(ask(NATIVE_DRAIN, (struct admin_request){.replaces = 2}));
+    (void)desk_answer(ask(NATIVE_DRAIN, (struct admin_request){.replaced_member_id = 2}));
     assert_string_equal(line_text(), "1234");
-    (void)desk_answer(ask(NATIVE_DRAIN, (struct admin_request){.replaces = 2, .lease = 9}));
+    (void)desk_answer(
+        ask(NATIVE_DRAIN, (struct admin_request){.replaced_member_id = 2, .lease = 9}));
     assert_string_equal(line_text(), "13");
     assert_has(desk_answer(ask(NATIVE_ENTER, entry)), "\"drained\":true");
     enter(5, 2, true, LONG_S); /* without the check for a drain */
@@ -518,7 +525,7 @@ static void a_removal_passes_no_contestant_that_has_to_keep_its_place(void **sta
     }
     evict(3);
     (void)grant(desk.rig, 9);
-    (void)ask(NATIVE_DRAIN, (struct admin_request){.replaces = 3, .lease = 9});
+    (void)ask(NATIVE_DRAIN, (struct admin_request){.replaced_member_id = 3, .lease = 9});
     assert_int_equal(desk_failure(&c), -RD_ENO_TARGET);
     assert_string_equal(line_text(), "123");
 }
@@ -533,7 +540,7 @@ static void a_renewal_gives_a_contestant_its_missing_member(void **state)
     uint64_t revision = state_revision(state_now()) + 1;
     desk_native(&other, desk.port, NATIVE_HOLD, "a", NULL, LEASE(1), 0);
     (void)desk_answer(ask(NATIVE_HOLD, LEASE(1)));
-    desk_until(candidate_flags_find(state_now(), 1).yields);
+    desk_until(candidate_flags_find(state_now(), 1).yields_when_asked);
     assert_has(desk_answer(ask(NATIVE_HOLDER, TO(0))), "\"member\":2");
     (void)desk_answer(ask(NATIVE_HOLD, LEASE(1)));
     desk_run(100);
@@ -545,12 +552,13 @@ static void a_revocation_carries_its_reason(void **state)
     desk_open(state, 1, 1);
     for (enum lock_end reason = 0; reason < LOCK_END_EXPIRED; reason++) {
         struct blob *txn =
-            lock_end_txn(&(struct state_op){.type = STATE_OP_REVOKE, .lease = 1}, reason);
-        struct state_command command = {.request.node = 1, .txn = txn->data, .txn_size = txn->size};
+            lock_end_revoke_txn(&(struct state_op){.type = STATE_OP_REVOKE, .lease = 1}, reason);
+        struct state_command command = {
+            .request_id.origin_node = 1, .txn = txn->data, .txn_size = txn->size};
 
-        assert_int_equal(lock_end_of(&command), reason);
-        command.request.node = 0;
-        assert_int_equal(lock_end_of(&command), LOCK_END_EXPIRED);
+        assert_int_equal(lock_end_from_entry(&command), reason);
+        command.request_id.origin_node = 0;
+        assert_int_equal(lock_end_from_entry(&command), LOCK_END_EXPIRED);
         enter(1, 1, true, LONG_S);
         apply(txn);
         assert_int_equal(state_bytes(state_now()), 0);
@@ -563,8 +571,10 @@ enum { USUAL = 7, TYPO = 8 }; /* values of `setup` */
 
 static struct admin_request with_setup(uint64_t lease, uint64_t setup)
 {
-    return (struct admin_request){
-        .lease = lease, .yields = true, .record_flags = CANDIDATE_SERVICE, .setup = setup};
+    return (struct admin_request){.lease = lease,
+                                  .yields_when_asked = true,
+                                  .status_record_flags = CANDIDATE_SERVICE,
+                                  .setup_hash = setup};
 }
 
 /* It sends no request, so the queue keeps this order. */
@@ -574,14 +584,14 @@ static void enter_noted(uint64_t lease, uint64_t setup, uint32_t flags)
                                     .flags = CANDIDATE_SERVICE | flags,
                                     .member = (raft_id)lease,
                                     .setup_hash = setup,
-                                    .name = cursor_over("a", 1)};
+                                    .lock_name = cursor_over("a", 1)};
     struct buf memory = BUF_INIT;
     struct state_txn txn;
 
     enter(lease, n.member, true, LONG_S);
     state_txn_init(&txn);
     status_record_put(state_now(), &n, &memory, &txn);
-    apply(state_txn_blob(&txn));
+    apply(state_txn_to_blob(&txn));
     buf_done(&memory);
 }
 
@@ -614,7 +624,7 @@ static void expect_rank(void **state, uint32_t flags, uint64_t setup, uint32_t f
     enter_noted(1, USUAL, CANDIDATE_PROVEN);
     enter_noted(2, setup, flags);
     enter_noted(3, TYPO, flags_of_last);
-    failed.record_flags |= CANDIDATE_STARTS | CANDIDATE_TRIED;
+    failed.status_record_flags |= CANDIDATE_STARTS | CANDIDATE_TRIED;
     const char *answer = desk_answer(ask(NATIVE_HOLD, failed));
     assert_non_null(strstr(answer, rank));
     assert_true(!strstr(answer, "outdone") != !strstr(answer, "last_resort"));
@@ -697,7 +707,8 @@ static void a_slow_provider_is_no_reason_for_the_last_resort(void **state)
 static void a_transfer_reaches_a_contestant_that_differs(void **state)
 {
     line_up_with_a_typo(state, 0);
-    struct blob *late = skip_differing(&(struct call){.calls = &desk.calls}, cursor_over("a", 1));
+    struct blob *late =
+        skip_mismatched_waiters_txn(&(struct call){.calls = &desk.calls}, cursor_over("a", 1));
     (void)ask(NATIVE_MOVE, TO(2));
     (void)answer_with(2);
     assert_string_equal(line_after_renewals(), "1!2*3");
@@ -731,12 +742,13 @@ static void the_difference_is_named(void **state)
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         const char *own = cases[i][0] ? cases[i][0] : "";
         const struct status_record notes[] = {
-            {.setup_hash = cases[i][0] != NULL, .setup_parts = cursor_over(own, strlen(own))},
-            {.setup_hash = USUAL, .setup_parts = cursor_over(cases[i][1], strlen(cases[i][1]))}};
+            {.setup_hash = cases[i][0] != NULL, .setup_description = cursor_over(own, strlen(own))},
+            {.setup_hash = USUAL,
+             .setup_description = cursor_over(cases[i][1], strlen(cases[i][1]))}};
         struct buf text = BUF_INIT;
-        struct jw json = jw_open(&text);
+        struct jw json = jw_begin_object(&text);
 
-        lock_put_difference(&json, "why", &notes[0], &notes[1]);
+        lock_put_setup_difference(&json, "why", &notes[0], &notes[1]);
         assert_has(buf_str(&text), cases[i][2]);
         buf_done(&text);
     }

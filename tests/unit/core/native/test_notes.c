@@ -5,7 +5,8 @@
 #include "core/state/internal_keys.h"
 #include "core/state/status_record.h"
 
-#define SAYS(id, ...) ((struct admin_request){.lease = (id), .yields = true, __VA_ARGS__})
+#define SAYS(id, ...)                                                                              \
+    ((struct admin_request){.lease = (id), .yields_when_asked = true, __VA_ARGS__})
 #define NOTHING ((struct admin_request){0})
 
 static struct client c;
@@ -45,9 +46,9 @@ static void open_line(void **state)
 
         lock_queue_init(&contest, "a", 1, lease);
         contest.member = desk.id;
-        contest.yields = true;
+        contest.yields_when_asked = true;
         (void)succeeds(desk.rig,
-                       transact(desk.rig, desk.id, lock_queue_enter(&contest, NULL, 0, 3600)));
+                       transact(desk.rig, desk.id, lock_queue_enter_txn(&contest, NULL, 0, 3600)));
     }
 }
 
@@ -55,13 +56,13 @@ static void a_holder_is_starting_whenever_it_does_not_run(void **state)
 {
     open_line(state);
     for (int round = 0; round < 2; round++) {
-        hold(SAYS(1, .record_flags = CANDIDATE_STARTS, .runs = true));
+        hold(SAYS(1, .status_record_flags = CANDIDATE_STARTS, .work_is_running = true));
         assert_null(strstr(ask(NATIVE_HOLDER, NOTHING), "starting"));
-        hold(SAYS(1, .record_flags = CANDIDATE_STARTS));
+        hold(SAYS(1, .status_record_flags = CANDIDATE_STARTS));
         assert_has(ask(NATIVE_HOLDER, NOTHING), "\"starting\":true");
 
         const uint64_t revision = state_revision(state_now());
-        hold(SAYS(1, .record_flags = CANDIDATE_STARTS));
+        hold(SAYS(1, .status_record_flags = CANDIDATE_STARTS));
         assert_int_equal(state_revision(state_now()), revision);
     }
 }
@@ -69,9 +70,10 @@ static void a_holder_is_starting_whenever_it_does_not_run(void **state)
 static void no_other_contestant_becomes_starting(void **state)
 {
     const struct admin_request requests[] = {
-        SAYS(2, .record_flags = CANDIDATE_STARTS), SAYS(1, .record_flags = CANDIDATE_SERVICE),
-        SAYS(1, .record_flags = CANDIDATE_STARTS | CANDIDATE_STOPPING),
-        SAYS(1, .record_flags = CANDIDATE_STARTS | CANDIDATE_STUCK)};
+        SAYS(2, .status_record_flags = CANDIDATE_STARTS),
+        SAYS(1, .status_record_flags = CANDIDATE_SERVICE),
+        SAYS(1, .status_record_flags = CANDIDATE_STARTS | CANDIDATE_STOPPING),
+        SAYS(1, .status_record_flags = CANDIDATE_STARTS | CANDIDATE_STUCK)};
 
     open_line(state);
     for (size_t i = 0; i < sizeof requests / sizeof *requests; i++) {
@@ -82,7 +84,7 @@ static void no_other_contestant_becomes_starting(void **state)
 
 static void a_holder_that_stops_by_itself_is_not_asked(void **state)
 {
-    const struct admin_request stops = SAYS(1, .record_flags = CANDIDATE_STOPPING);
+    const struct admin_request stops = SAYS(1, .status_record_flags = CANDIDATE_STOPPING);
     struct client observer;
 
     open_line(state);
@@ -92,7 +94,7 @@ static void a_holder_that_stops_by_itself_is_not_asked(void **state)
     assert_int_equal(observer.messages, 2);
     assert_has(ask(NATIVE_HOLDER, NOTHING), "\"stopping\":true");
     assert_null(strstr(ask(NATIVE_HOLD, stops), "stopping"));
-    assert_false(candidate_flags_find(state_now(), 1).is_asked);
+    assert_false(candidate_flags_find(state_now(), 1).is_asked_to_yield);
 
     /* The holder is on this member, but will not stay. */
     assert_has(ask(NATIVE_MOVE, SAYS(2, .member_id = desk.id)),
@@ -102,9 +104,10 @@ static void a_holder_that_stops_by_itself_is_not_asked(void **state)
 
 static void assert_units(const char *sent, const char *kept)
 {
-    hold(SAYS(1, .record_flags = CANDIDATE_DRAINABLE, .units = blob_copy(sent, strlen(sent))));
-    assert_int_equal(note_of(1).units.left, strlen(kept));
-    assert_true(!kept[0] || memcmp(note_of(1).units.data, kept, strlen(kept)) == 0);
+    hold(SAYS(1, .status_record_flags = CANDIDATE_DRAINABLE,
+              .unit_names = blob_copy(sent, strlen(sent))));
+    assert_int_equal(note_of(1).unit_names.left, strlen(kept));
+    assert_true(!kept[0] || memcmp(note_of(1).unit_names.data, kept, strlen(kept)) == 0);
 }
 
 static void a_note_keeps_whole_and_printable_units(void **state)
@@ -132,8 +135,8 @@ static void a_note_without_units_keeps_its_stored_bytes(void **state)
                                        .flags = CANDIDATE_SERVICE,
                                        .member = 3,
                                        .setup_hash = 4,
-                                       .name = cursor_over("a", 1),
-                                       .why = cursor_over("w", 1)};
+                                       .lock_name = cursor_over("a", 1),
+                                       .why_not_working = cursor_over("w", 1)};
     struct buf memory = BUF_INIT;
     struct state_txn txn;
 

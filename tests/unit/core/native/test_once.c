@@ -7,7 +7,8 @@
 #define DAY UINT64_C(86400000)
 #define NONE ((struct admin_request){0})
 #define RUN(...)                                                                                   \
-    ((struct admin_request){.run = {.every_ms = DAY, .fired_ms = 100 * DAY, .id = __VA_ARGS__}})
+    ((struct admin_request){                                                                       \
+        .job_run = {.period_ms = DAY, .timer_fired_ms = 100 * DAY, .id = __VA_ARGS__}})
 
 static struct client c;
 
@@ -33,7 +34,7 @@ static struct state_kv holder(void)
 
 static struct admin_request fenced(struct admin_request request)
 {
-    request.fence_set = true;
+    request.has_fence = true;
     request.fence = holder().create_revision;
     return request;
 }
@@ -73,9 +74,9 @@ static void the_outcome_decides_whether_a_run_counts(void **state)
     expect("\"running\",\"last_success_ms\":null,\"failures\":0,\"status\":null", "done", "wait");
     release();
     expect("\"died\"", "done", "due");
-    (void)desk_answer(ask(NATIVE_END_RUN, RUN(1, .status = 126, .not_started = true)));
+    (void)desk_answer(ask(NATIVE_END_RUN, RUN(1, .exit_status = 126, .not_started = true)));
     expect("\"not_started\"", "due", "due");
-    (void)desk_answer(ask(NATIVE_END_RUN, RUN(1, .status = 3, .elapsed_ms = 70)));
+    (void)desk_answer(ask(NATIVE_END_RUN, RUN(1, .exit_status = 3, .elapsed_ms = 70)));
     expect("\"failed\",\"last_success_ms\":null,\"failures\":1,\"status\":3,\"took_ms\":70", "done",
            "due");
     acquire();
@@ -105,7 +106,7 @@ static void the_last_success_outlasts_later_runs(void **state)
 
     begin_first_run(state);
     (void)desk_answer(ask(NATIVE_END_RUN, RUN(1, .elapsed_ms = 70)));
-    next.run.fired_ms += DAY;
+    next.job_run.timer_fired_ms += DAY;
     for (int i = 0; i < 2; i++) { /* a repeated request is no failure */
         release();
         acquire();
@@ -114,23 +115,23 @@ static void the_last_success_outlasts_later_runs(void **state)
     assert_has(desk_answer(ask(NATIVE_LAST_RUN, NONE)), "8640000070,\"failures\":0");
     release();
     acquire();
-    next.run.id = 3;
+    next.job_run.id = 3;
     assert_has(desk_answer(ask(NATIVE_BEGIN_RUN, fenced(next))), "due");
     assert_has(desk_answer(ask(NATIVE_LAST_RUN, NONE)),
                "\"running\",\"last_success_ms\":8640000070,\"failures\":1");
-    next.run.not_started = true;
+    next.job_run.not_started = true;
     (void)desk_answer(ask(NATIVE_END_RUN, next));
     assert_has(desk_answer(ask(NATIVE_LAST_RUN, NONE)), "8640000070,\"failures\":2");
-    next.run.not_started = false;
+    next.job_run.not_started = false;
     (void)desk_answer(ask(NATIVE_END_RUN, next));
     assert_has(desk_answer(ask(NATIVE_LAST_RUN, NONE)), "8726400000,\"failures\":0");
 }
 
 static void report_missing_command(uint64_t id, uint64_t day)
 {
-    struct admin_request request = RUN(id, .status = 127, .not_started = true);
+    struct admin_request request = RUN(id, .exit_status = 127, .not_started = true);
 
-    request.run.fired_ms = day * DAY;
+    request.job_run.timer_fired_ms = day * DAY;
     desk_native(&c, desk.socket, NATIVE_BEGIN_RUN, "job", "db2", request, 0);
     (void)desk_answer(&c);
 }
@@ -162,7 +163,7 @@ static void a_missing_command_fails_only_a_run_that_is_due(void **state)
     expect("\"not_started\",\"last_success_ms\":8640000070,\"failures\":1,\"status\":127", "done",
            "done");
     struct admin_request other = RUN(5);
-    other.run.fired_ms += DAY;
+    other.job_run.timer_fired_ms += DAY;
     assert_has(desk_answer(ask(NATIVE_BEGIN_RUN, other)), "\"verdict\":\"due\"");
 }
 
@@ -182,12 +183,12 @@ static void a_request_has_a_length_or_a_month(void **state)
     struct admin_request request = RUN(1, .monthly = true);
 
     (void)state;
-    assert_has(native_check_run(&request), "every_ms");
-    request.run.every_ms = 0;
+    assert_has(native_check_job_run(&request), "every_ms");
+    request.job_run.period_ms = 0;
     request.key = blob_copy("job", 3);
-    assert_null(native_check_run(&request));
-    request.run.monthly = false;
-    assert_has(native_check_run(&request), "every_ms");
+    assert_null(native_check_job_run(&request));
+    request.job_run.monthly = false;
+    assert_has(native_check_job_run(&request), "every_ms");
     blob_unref(request.key);
 }
 
@@ -197,12 +198,13 @@ static void a_wrong_clock_is_noted_once(void **state)
 
     begin_first_run(state);
     const uint64_t revision = state_revision(state_now());
-    for (past.run.fired_ms = DAY; past.run.fired_ms < DAY + 3; past.run.fired_ms++) {
+    for (past.job_run.timer_fired_ms = DAY; past.job_run.timer_fired_ms < DAY + 3;
+         past.job_run.timer_fired_ms++) {
         assert_has(desk_answer(ask(NATIVE_BEGIN_RUN, past)), "other_clock");
     }
     expect("\"running\"", "done", "wait");
     assert_int_equal(state_revision(state_now()), revision + 1);
-    past.run.fired_ms += DAY;
+    past.job_run.timer_fired_ms += DAY;
     assert_has(desk_answer(ask(NATIVE_BEGIN_RUN, past)), "due");
 }
 
@@ -211,7 +213,7 @@ static void the_record_is_hidden_and_can_be_forgotten(void **state)
     begin_first_run(state);
     assert_int_equal(desk_failure(ask(NATIVE_FORGET_RUN, NONE)), -RD_ECONFLICT);
     release();
-    assert_int_equal(state_keys(state_now()), 0);
+    assert_int_equal(state_key_count(state_now()), 0);
     desk_native(&c, desk.socket, NATIVE_LAST_RUN, NULL, NULL, NONE, 0);
     assert_has(desk_answer(&c), "{\"runs\":[{\"name\":\"job\",\"host\":\"db1\",\"member\":2,");
     (void)desk_answer(ask(NATIVE_FORGET_RUN, NONE));

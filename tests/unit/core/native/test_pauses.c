@@ -6,8 +6,9 @@
 #include "core/state/status_record.h"
 
 #define SAYS(id, flags)                                                                            \
-    ((struct admin_request){                                                                       \
-        .lease = (id), .yields = true, .record_flags = CANDIDATE_ABILITIES | (flags)})
+    ((struct admin_request){.lease = (id),                                                         \
+                            .yields_when_asked = true,                                             \
+                            .status_record_flags = CANDIDATE_ABILITIES | (flags)})
 #define NOTHING ((struct admin_request){0})
 #define STOP ((struct admin_request){.force = true})
 
@@ -42,11 +43,11 @@ static void enter(uint64_t lease, raft_id member, uint32_t abilities)
 
     lock_queue_init(&contest, "a", 1, lease);
     contest.member = member;
-    contest.yields = true;
-    contest.is_aware = abilities & CANDIDATE_DRAINABLE;
+    contest.yields_when_asked = true;
+    contest.is_drainable = abilities & CANDIDATE_DRAINABLE;
     contest.is_pausable = abilities & CANDIDATE_PAUSABLE;
     (void)succeeds(desk.rig,
-                   transact(desk.rig, desk.id, lock_queue_enter(&contest, NULL, 0, 3600)));
+                   transact(desk.rig, desk.id, lock_queue_enter_txn(&contest, NULL, 0, 3600)));
     desk_run(100);
 }
 
@@ -92,7 +93,7 @@ static void the_holder_confirms_and_the_others_lose_their_places(void **state)
     assert_has(ask(NATIVE_PAUSE, NOTHING), "\"settled\":true");
     assert_int_equal(state_revision(state_now()), revision);
     refused(NATIVE_MOVE, NOTHING, -RD_ENO_TARGET, "the lock is paused on ");
-    refused(NATIVE_RESUME, (struct admin_request){.if_revision_set = true}, -RD_ECONFLICT,
+    refused(NATIVE_RESUME, (struct admin_request){.has_if_revision = true}, -RD_ECONFLICT,
             "meanwhile");
 
     assert_has(ask(NATIVE_RESUME, NOTHING), "\"settled\":false");
@@ -100,7 +101,7 @@ static void the_holder_confirms_and_the_others_lose_their_places(void **state)
     assert_null(strstr(ask(NATIVE_HOLD, SAYS(1, CANDIDATE_STARTS)), "paused"));
     assert_has(ask(NATIVE_RESUME, NOTHING), "\"settled\":false");
     struct admin_request runs = SAYS(1, CANDIDATE_STARTS);
-    runs.runs = true;
+    runs.work_is_running = true;
     (void)ask(NATIVE_HOLD, runs);
     assert_has(ask(NATIVE_RESUME, NOTHING), "\"settled\":true");
 }

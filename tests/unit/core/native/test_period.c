@@ -15,7 +15,7 @@
 
 enum { SEEDS = 3000, PERIODS = 60, HOSTS = 3 };
 
-static struct run_times last;
+static struct job_run_times last;
 static bool has_run;
 static uint64_t seed;
 
@@ -34,7 +34,7 @@ static uint64_t below(uint64_t limit)
 /* As raftd does it. `again`: the last run does not count. */
 static bool call(uint64_t every, uint64_t time, bool again)
 {
-    struct run_times next;
+    struct job_run_times next;
     const enum period_decision v = period_evaluate(has_run ? &last : NULL, every, time, &next);
     const bool runs = v == PERIOD_DUE || (v == PERIOD_DUE_AGAIN && again);
 

@@ -58,11 +58,13 @@ static void put(struct state *s, uint64_t index, const char *key, const void *va
                                    .value = value,
                                    .value_size = (uint32_t)size};
     assert_int_equal(state_txn_encode(&txn, &bytes), 0);
-    const struct state_command command = {
-        .request = {.node = 1, .incarnation = 1, .seq = index, .floor = index},
-        .quota = UINT32_MAX,
-        .txn = bytes.data,
-        .txn_size = bytes.size};
+    const struct state_command command = {.request_id = {.origin_node = 1,
+                                                         .incarnation = 1,
+                                                         .seq = index,
+                                                         .lowest_pending_seq = index},
+                                          .quota_bytes = UINT32_MAX,
+                                          .txn = bytes.data,
+                                          .txn_size = bytes.size};
     state_command_encode(&command, &entry);
     state_apply(s, index, 1, entry.data, entry.size, &result, NULL, NULL);
     assert_int_equal(result.code, 0);
@@ -87,7 +89,7 @@ static void test_list(void **state)
     expect_file(&out, "core/native/expected/list-prefix.json");
     assert_int_equal(native_report_list(&out, s, &(struct admin_request){.limit = 1}), 0);
     expect_file(&out, "core/native/expected/list-limit.json");
-    r = (struct admin_request){.from = blob_copy("aa", 2), .keys_only = true};
+    r = (struct admin_request){.start_key = blob_copy("aa", 2), .keys_only = true};
     assert_int_equal(native_report_list(&out, s, &r), 0);
     admin_request_done(&r);
     expect_file(&out, "core/native/expected/list-keys-only.json");
@@ -139,8 +141,9 @@ static void test_refusals_have_words_and_numbers(void **state)
 
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        struct node_answer a = {
-            .code = cases[i].code, .result = {.actual = cases[i].actual}, .quota = cases[i].quota};
+        struct node_answer a = {.code = cases[i].code,
+                                .result = {.actual = cases[i].actual},
+                                .leader_quota_bytes = cases[i].quota};
         refusal_explain(&a, text, sizeof text);
         assert_string_equal(text, cases[i].text);
         a.result.code = a.code; /* the state's code alone says the same */

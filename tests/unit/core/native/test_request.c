@@ -51,8 +51,12 @@ static void leases_and_watches_have_limits(void **state)
         {native_check_ttl, {.ttl_ms = 9000000000000}, {.ttl_ms = 9000000000001}},
         {native_check_ttl, {.ttl_ms = 1}, {.ttl_ms = 1, .lease = 1}},
         {native_check_lease, {.lease = INT64_MAX}, {.lease = INT64_MAX + 1ULL}},
-        {native_check_after, {.after = INT64_MAX}, {.after = INT64_MAX + 1ULL}},
-        {native_check_watch, {.prefix = true}, {.prefix = true, .after = UINT64_MAX}},
+        {native_check_start_revision,
+         {.start_after = INT64_MAX},
+         {.start_after = INT64_MAX + 1ULL}},
+        {native_check_watch,
+         {.is_prefix_watch = true},
+         {.is_prefix_watch = true, .start_after = UINT64_MAX}},
     };
 
     (void)state;
@@ -66,7 +70,7 @@ static void leases_and_watches_have_limits(void **state)
 static void txn_of(const struct admin_request *r, enum state_op_type type, struct buf *bytes,
                    struct state_txn *txn)
 {
-    assert_int_equal(native_txn(r, type, NULL, bytes), 0);
+    assert_int_equal(native_encode_write_txn(r, type, NULL, bytes), 0);
     assert_int_equal(state_txn_decode(bytes->data, bytes->size, txn), 0);
     assert_int_equal(txn->ops_count, 1);
     assert_int_equal(txn->else_count, 0);
@@ -77,9 +81,9 @@ static void put_with_conditions(void **state)
 {
     struct admin_request r = {.key = blob_of("k"),
                               .value = blob_of("value"),
-                              .if_revision_set = true,
+                              .has_if_revision = true,
                               .if_revision = 9,
-                              .fence_set = true,
+                              .has_fence = true,
                               .fence = 7};
     struct buf bytes = BUF_INIT;
     struct state_txn txn;
@@ -88,10 +92,10 @@ static void put_with_conditions(void **state)
     txn_of(&r, STATE_OP_PUT, &bytes, &txn);
     assert_int_equal(txn.compares_count, 2);
     assert_int_equal(txn.compares[0].type, STATE_COMPARE_MOD_REVISION);
-    assert_int_equal(txn.compares[0].number, 9);
+    assert_int_equal(txn.compares[0].operand, 9);
     assert_int_equal(txn.compares[0].key_size, 1);
     assert_int_equal(txn.compares[1].type, STATE_COMPARE_TERM);
-    assert_int_equal(txn.compares[1].number, 7);
+    assert_int_equal(txn.compares[1].operand, 7);
     assert_int_equal(txn.ops[0].value_size, 5);
     assert_memory_equal(txn.ops[0].value, "value", 5);
     admin_request_done(&r);
@@ -123,15 +127,15 @@ static void requests_for_locks(void **state)
     static const size_t sizes[] = {0, 1, STATE_NAME_MAX, STATE_NAME_MAX + 1};
 
     (void)state;
-    assert_non_null(native_check_name(&(struct admin_request){0}));
+    assert_non_null(native_check_lock_name(&(struct admin_request){0}));
     for (size_t i = 0; i < sizeof sizes / sizeof *sizes; i++) {
-        struct admin_request del = {.key = blob_of("k"), .lock = blob_new(sizes[i])};
-        struct admin_request contestant = {.key = del.lock};
+        struct admin_request del = {.key = blob_of("k"), .fence_lock_name = blob_new(sizes[i])};
+        struct admin_request contestant = {.key = del.fence_lock_name};
         bool fits = i == 1 || i == 2;
 
         assert_non_null(native_check_key(&del));
         assert_non_null(native_check_candidate(&contestant));
-        del.fence_set = true;
+        del.has_fence = true;
         contestant.lease = 1;
         assert_int_equal(!native_check_key(&del), fits);
         assert_int_equal(!native_check_candidate(&contestant), fits);

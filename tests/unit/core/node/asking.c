@@ -50,7 +50,7 @@ void give_permit(struct rig *g, raft_id id, raft_id store_of)
     struct permit p = {.member = id};
     struct buf value = BUF_INIT;
 
-    (void)uuid_text(&rig_member(g, 1, store_of)->store, p.store);
+    (void)uuid_text(&rig_member(g, 1, store_of)->store_id, p.store_id);
     permit_encode(&p, &value);
     rig_write(g, 1, g->now, PERMIT_KEY, buf_str(&value), 1000);
     rig_run(g, 50);
@@ -136,11 +136,11 @@ const struct raft_member *rig_member(const struct rig *g, raft_id at, raft_id id
     return membership_find(raft_membership(node_raft(g->nodes[at])), id);
 }
 
-struct node_public rig_public(const struct rig *g, raft_id id)
+struct node_status rig_public(const struct rig *g, raft_id id)
 {
-    struct node_public p;
+    struct node_status p;
 
-    node_public_get(g->nodes[id], g->now, &p);
+    node_status_get(g->nodes[id], g->now, &p);
     return p;
 }
 
@@ -154,7 +154,7 @@ struct raft_view rig_view(const struct rig *g, raft_id id)
 
 void rig_retire(struct rig *g, raft_id id, mono_ms timeout)
 {
-    node_begin(g->nodes[id], g->now, 0);
-    node_retire(g->nodes[id], g->now + timeout);
+    node_begin_turn(g->nodes[id], g->now, 0);
+    node_begin_shutdown(g->nodes[id], g->now + timeout);
     rig_run(g, 1);
 }

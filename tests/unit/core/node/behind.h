@@ -29,11 +29,11 @@ static inline void write_keys(struct rig *g, raft_id via, int count)
  * log no longer has the entries that it needs. */
 static inline void leave_behind(struct rig *g, raft_id away)
 {
-    raft_index had = rig_view(g, away).last;
+    raft_index had = rig_view(g, away).last_index;
 
     rig_cut(g, away, true);
     write_keys(g, 1, KEYS);
-    assert_true(rig_view(g, 1).base > had);
+    assert_true(rig_view(g, 1).base_index > had);
 }
 
 enum { PART_BYTES = 1500 }; /* the snapshot has about ten parts */
@@ -54,7 +54,7 @@ static inline void assert_same_state(const struct rig *g, raft_id a, raft_id b)
     const struct state *x = node_state(g->nodes[a]);
     const struct state *y = node_state(g->nodes[b]);
 
-    assert_int_equal(state_index(x), state_index(y));
+    assert_int_equal(state_applied_index(x), state_applied_index(y));
     assert_int_equal(state_revision(x), state_revision(y));
     assert_true(state_digest(x) == state_digest(y));
 }

@@ -14,7 +14,7 @@ static void cut(struct rig_disk *d, uint64_t kept)
 
 static void forget(struct rig_disk *d, const struct raft_save *save)
 {
-    uint64_t gone = save->reset ? d->entries_count : save->base.index - d->base.index;
+    uint64_t gone = save->discards_whole_log ? d->entries_count : save->base.index - d->base.index;
 
     assert_true(save->base.index > d->base.index);
     assert_true(gone <= d->entries_count);
@@ -42,17 +42,17 @@ static void append(struct rig_disk *d, const struct raft_entry *e)
 void disk_write(struct rig_disk *d, const struct raft_save *save)
 {
     d->cluster = save->cluster;
-    if (save->hard_set) {
+    if (save->has_new_hard_state) {
         d->term = save->term;
         d->vote = save->vote;
-        d->loyal_ms = save->loyal_ms;
+        d->loyal_ms = save->restart_no_vote_ms;
     }
-    if (save->base_set) {
-        assert_true(save->base.index <= d->mark.at.index); /* there is no other reference */
+    if (save->has_new_base) {
+        assert_true(save->base.index <= d->mark.log_point.index); /* there is no other reference */
         forget(d, save);
     }
-    if (save->first) {
-        cut(d, save->first - d->base.index - 1);
+    if (save->first_index) {
+        cut(d, save->first_index - d->base.index - 1);
     }
     for (uint32_t i = 0; i < save->entries_count; i++) {
         append(d, &save->entries[i]);
@@ -78,7 +78,7 @@ void disk_clear(struct rig_disk *d)
     mem_free(d->rows);
     state_rows_done(&d->staged);
     raft_point_done(&d->base);
-    raft_point_done(&d->mark.at);
+    raft_point_done(&d->mark.log_point);
     assert_int_equal(d->readers, 0);
     *d = (struct rig_disk){0};
 }
@@ -97,7 +97,7 @@ static uint32_t find(const struct rig_disk *d, const void *key, size_t size)
 static void put(struct rig_disk *d, const struct state_rows *rows, const struct state_row *row)
 {
     const uint8_t *bytes = rows->bytes.data;
-    uint32_t at = find(d, bytes + row->key_at, row->key_size);
+    uint32_t at = find(d, bytes + row->key_offset, row->key_size);
 
     if (at < d->rows_count) {
         blob_unref(d->rows[at].key);
@@ -111,23 +111,24 @@ static void put(struct rig_disk *d, const struct state_rows *rows, const struct 
         d->rows_capacity = d->rows_capacity ? 2 * d->rows_capacity : 64;
         d->rows = mem_realloc(d->rows, d->rows_capacity * sizeof *d->rows);
     }
-    d->rows[d->rows_count++] = (struct disk_row){blob_copy(bytes + row->key_at, row->key_size),
-                                                 blob_copy(bytes + row->value_at, row->value_size)};
+    d->rows[d->rows_count++] =
+        (struct disk_row){blob_copy(bytes + row->key_offset, row->key_size),
+                          blob_copy(bytes + row->value_offset, row->value_size)};
 }
 
 void disk_checkpoint(struct rig_disk *d, const struct node_checkpoint *checkpoint)
 {
-    if (checkpoint->is_staged) {
+    if (checkpoint->is_staged_part) {
         if (checkpoint->replaces_all) {
             state_rows_clear(&d->staged);
         }
         state_rows_append(&d->staged, &checkpoint->rows);
         return;
     }
-    if (checkpoint->replaces_all || checkpoint->takes_staged) {
+    if (checkpoint->replaces_all || checkpoint->activates_staged_rows) {
         rows_clear(d);
     }
-    if (checkpoint->takes_staged) {
+    if (checkpoint->activates_staged_rows) {
         for (uint32_t i = 0; i < d->staged.count; i++) {
             put(d, &d->staged, &d->staged.rows[i]);
         }
@@ -136,9 +137,9 @@ void disk_checkpoint(struct rig_disk *d, const struct node_checkpoint *checkpoin
     for (uint32_t i = 0; i < checkpoint->rows.count; i++) {
         put(d, &checkpoint->rows, &checkpoint->rows.rows[i]);
     }
-    raft_point_done(&d->mark.at);
+    raft_point_done(&d->mark.log_point);
     d->mark = checkpoint->position;
-    (void)blob_ref(d->mark.at.membership);
+    (void)blob_ref(d->mark.log_point.membership);
 }
 
 int disk_restore(const struct rig_disk *d, struct node *n)
@@ -150,15 +151,15 @@ int disk_restore(const struct rig_disk *d, struct node *n)
             0);
     }
     if (d->term) {
-        node_restore_hard(n, &d->cluster, d->term, d->vote, d->loyal_ms);
+        node_restore_hard_state(n, &d->cluster, d->term, d->vote, d->loyal_ms);
     }
     if (d->base.index) {
-        assert_int_equal(node_restore_base(n, &d->base), 0);
+        assert_int_equal(node_restore_log_base(n, &d->base), 0);
     }
     for (uint64_t i = 0; i < d->entries_count; i++) {
         assert_int_equal(node_restore_entry(n, &d->entries[i]), 0);
     }
-    return d->mark.at.index ? node_restore_applied(n, &d->mark) : 0;
+    return d->mark.log_point.index ? node_restore_applied(n, &d->mark) : 0;
 }
 
 /* ---- Snapshots of the rows ---- */
@@ -173,7 +174,7 @@ static void *source_open(void *arg, raft_id to, struct state_position *mark)
     struct rig_disk *d = arg;
 
     (void)to;
-    if (d->unreadable || d->mark.at.index == 0) {
+    if (d->unreadable || d->mark.log_point.index == 0) {
         return NULL;
     }
     struct copy *c = mem_zalloc(sizeof *c);
@@ -183,8 +184,8 @@ static void *source_open(void *arg, raft_id to, struct state_position *mark)
         c->rows[i] = (struct disk_row){blob_ref(d->rows[i].key), blob_ref(d->rows[i].value)};
     }
     *mark = d->mark;
-    mark->installed = false;
-    (void)blob_ref(mark->at.membership);
+    mark->is_from_snapshot = false;
+    (void)blob_ref(mark->log_point.membership);
     d->readers++;
     d->opened++;
     return c;
@@ -223,7 +224,7 @@ static void source_close(void *arg, void *snapshot)
 
 void disk_source(struct rig_disk *d, struct node *n)
 {
-    const struct node_source source = {d, source_open, source_read, source_close};
+    const struct snapshot_source source = {d, source_open, source_read, source_close};
 
-    node_set_source(n, &source);
+    node_set_snapshot_source(n, &source);
 }

@@ -13,7 +13,7 @@ struct rig_disk {
     raft_term term;
     raft_id vote;
     uint32_t loyal_ms;
-    struct raft_point base;     /* the log begins after this point */
+    struct raft_log_point base; /* the log begins after this point */
     struct raft_entry *entries; /* entries[i] has index base + i + 1 */
     uint64_t entries_count, entries_capacity;
     struct disk_row *rows;

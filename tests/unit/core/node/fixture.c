@@ -42,7 +42,7 @@ void rig_keep_for_away(uint64_t entries)
 struct node_config rig_config(raft_id id, uint32_t founders)
 {
     struct node_config c = {.raft = {.id = id,
-                                     .store = {.bytes = {0x50, (uint8_t)id}},
+                                     .store_id = {.bytes = {0x50, (uint8_t)id}},
                                      .seed = 7 * id,
                                      .heartbeat_ms = 100,
                                      .election_timeout_ms = 500,
@@ -53,15 +53,15 @@ struct node_config rig_config(raft_id id, uint32_t founders)
                                      .cache_bytes_max = 1 << 24},
                             .incarnation = 1,
                             .state_bytes_max = 1 << 20,
-                            .apply_max = 100,
+                            .apply_entries_max = 100,
                             .batch_bytes_max = 1 << 20,
-                            .keeps_rows = true,
+                            .persists_state = true,
                             .log_keep_entries = keeps.entries,
-                            .log_away_entries = keeps.away_entries,
+                            .log_keep_for_absent = keeps.away_entries,
                             .log_keep_bytes = keeps.bytes,
-                            .log_hold_bytes = keeps.hold_bytes,
-                            .piece_bytes_max = keeps.piece_bytes,
-                            .part_bytes = keeps.part_bytes,
+                            .log_catch_up_bytes_max = keeps.hold_bytes,
+                            .snapshot_piece_bytes = keeps.piece_bytes,
+                            .snapshot_stage_bytes = keeps.part_bytes,
                             .founders_count = founders};
 
     (void)snprintf(c.address, sizeof c.address, "h%u:7400", id);
@@ -86,7 +86,7 @@ static void start(struct rig *g, raft_id id, const struct node_config *config)
     struct uuid fresh = {.bytes = {0xfc, (uint8_t)id}};
 
     g->lives[id]++;
-    c.process = rig_process(g, id);
+    c.process_nonce = rig_process(g, id);
     c.raft.seed += g->lives[id];
     if (g->timeout_ms[id]) {
         c.raft.election_timeout_ms = g->timeout_ms[id];
@@ -98,7 +98,7 @@ static void start(struct rig *g, raft_id id, const struct node_config *config)
     disk_source(disk, g->nodes[id]);
     assert_int_equal(disk_restore(disk, g->nodes[id]), 0);
     node_start(g->nodes[id], g->now, &fresh);
-    g->targets_count[id] = node_targets(g->nodes[id], g->targets[id]);
+    g->targets_count[id] = node_list_link_targets(g->nodes[id], g->targets[id]);
     g->dead[id] = false;
     g->woken[id] = true;
 }
@@ -117,9 +117,9 @@ void rig_init(struct rig *g, uint32_t count, uint32_t founders)
 void rig_forget_answers(struct rig *g)
 {
     for (uint32_t i = 0; i < g->answers_count; i++) {
-        mem_free(g->answers[i].change);
+        mem_free(g->answers[i].change_reply);
         mem_free(g->answers[i].leases);
-        answer_free(g->answers[i].results);
+        answer_free(g->answers[i].op_results);
     }
     g->answers_count = 0;
 }
@@ -164,7 +164,7 @@ static enum node_relation hello_for(const struct rig *g, raft_id by, const struc
     node_hello_get(g->nodes[by], out);
     if (relation != NODE_MEMBER) {
         out->cluster = (struct uuid){{0}};
-        out->bindings_count = out->found_count = 0;
+        out->bindings_count = out->moved_count = 0;
     }
     return relation;
 }
@@ -176,14 +176,15 @@ static bool accepts(struct rig *g, raft_id by, raft_id of, const struct peer_hel
     if (node_hello_check(g->nodes[by], hello, &refusal) == 0) {
         return true;
     }
-    if (refusal.caller.is_known) { /* as raftd tells its own node */
-        const struct peer_refusal ours = {
-            .code = refusal.code, .is_lost = refusal.is_lost, .caller = refusal.caller};
+    if (refusal.removed_dialer.has_shown_cluster_id) { /* as raftd tells its own node */
+        const struct peer_refusal ours = {.code = refusal.code,
+                                          .removed_by_recovery = refusal.removed_by_recovery,
+                                          .removed_dialer = refusal.removed_dialer};
 
-        node_refused(g->nodes[by], of, &ours);
-        refusal.caller = (struct peer_caller){0};
+        node_on_peer_refusal(g->nodes[by], of, &ours);
+        refusal.removed_dialer = (struct peer_removed_dialer){0};
     }
-    node_refused(g->nodes[of], by, &refusal);
+    node_on_peer_refusal(g->nodes[of], by, &refusal);
     g->woken[of] = true;
     if (!g->links[of][by].up) {
         node_unreachable(g->nodes[of], by, refusal.code, refusal.why,
@@ -202,7 +203,7 @@ static bool hear(struct rig *g, raft_id from, raft_id to, struct peer_hello *ans
         return false;
     }
     if (hello_for(g, to, &asked, answer) != NODE_STRANGER) {
-        node_hello(g->nodes[to], &asked);
+        node_on_hello(g->nodes[to], &asked);
         g->woken[to] = true;
     }
     return true;
@@ -220,15 +221,15 @@ static bool greet(struct rig *g, raft_id from, raft_id to)
     if (node_hello_check(g->nodes[from], &answer, &refusal)) {
         node_unreachable(g->nodes[from], to, refusal.code, refusal.why,
                          (struct peer_dial_failure){0});
-        node_refused(g->nodes[to], from, &refusal);
+        node_on_peer_refusal(g->nodes[to], from, &refusal);
         return false;
     }
-    node_hello(g->nodes[from], &answer);
+    node_on_hello(g->nodes[from], &answer);
     g->woken[from] = true;
     return true;
 }
 
-static void dial(struct rig *g, raft_id from, const struct node_target *target)
+static void dial(struct rig *g, raft_id from, const struct node_link_target *target)
 {
     struct rig_link *l = &g->links[from][target->id];
     raft_id placed = g->place ? g->place(target->address) : 0;
@@ -267,7 +268,7 @@ static void keep_links(struct rig *g, raft_id from)
     for (raft_id to = 1; to <= g->count; to++) {
         bool wanted = false;
         for (uint32_t i = 0; i < g->targets_count[from]; i++) {
-            const struct node_target *t = &g->targets[from][i];
+            const struct node_link_target *t = &g->targets[from][i];
             wanted = wanted || (t->id == to && strcmp(t->address, g->links[from][to].address) == 0);
         }
         if (g->links[from][to].up && !wanted) {
@@ -275,7 +276,7 @@ static void keep_links(struct rig *g, raft_id from)
         }
     }
     for (uint32_t i = 0; i < g->targets_count[from]; i++) {
-        const struct node_target *t = &g->targets[from][i];
+        const struct node_link_target *t = &g->targets[from][i];
         assert_in_range(t->id, 1, RIG_NODES_MAX);
         if (!g->links[from][t->id].up && g->now >= g->links[from][t->id].dial_at) {
             dial(g, from, t);
@@ -351,7 +352,7 @@ void rig_restart(struct rig *g, raft_id id)
 {
     struct node_config c = rig_config(id, 0);
 
-    c.raft.store = store_of(g, id);
+    c.raft.store_id = store_of(g, id);
     c.incarnation = g->lives[id] + 1;
     rebirth(g, id, &c);
 }
@@ -361,7 +362,7 @@ void rig_empty(struct rig *g, raft_id id)
     struct node_config c = rig_config(id, 0);
 
     g->stores[id]++;
-    c.raft.store = store_of(g, id);
+    c.raft.store_id = store_of(g, id);
     rig_replace(g, id, &c);
 }
 
@@ -406,17 +407,17 @@ static void take_answers(struct rig *g, raft_id id, struct node_out *out)
         g->answered_by[g->answers_count] = id;
         g->answered_at[g->answers_count] = g->now;
         g->answers[g->answers_count++] = out->answers[i];
-        out->answers[i].change = NULL; /* the fixture owns them now */
+        out->answers[i].change_reply = NULL; /* the fixture owns them now */
         out->answers[i].leases = NULL;
-        out->answers[i].results = NULL;
+        out->answers[i].op_results = NULL;
     }
 }
 
-/* If the targets change, node_end() has to report it. */
+/* If the targets change, node_end_turn() has to report it. */
 static void take_targets(struct rig *g, raft_id id, const struct node_out *out)
 {
-    struct node_target targets[NODE_TARGETS_MAX];
-    uint32_t count = node_targets(g->nodes[id], targets);
+    struct node_link_target targets[NODE_TARGETS_MAX];
+    uint32_t count = node_list_link_targets(g->nodes[id], targets);
     bool same = count == g->targets_count[id];
 
     for (uint32_t i = 0; same && i < count; i++) {
@@ -432,17 +433,17 @@ static void take_targets(struct rig *g, raft_id id, const struct node_out *out)
 
 static void take_handover(struct rig *g, raft_id id, const struct node_out *out)
 {
-    if (out->handover.over && out->handover.code) {
+    if (out->handover.has_ended && out->handover.code) {
         g->handovers[id].failed++;
         memcpy(g->handovers[id].why, out->handover.why, sizeof out->handover.why);
-    } else if (out->handover.over) {
+    } else if (out->handover.has_ended) {
         g->handovers[id].done++;
     }
 }
 
 static void end_turn(struct rig *g, raft_id id)
 {
-    struct node_out *out = node_end(g->nodes[id]);
+    struct node_out *out = node_end_turn(g->nodes[id]);
 
     take_sends(g, id, out);
     take_answers(g, id, out);
@@ -484,7 +485,7 @@ static void deliver(struct rig *g, raft_id id)
         if (f->to != id || g->links[f->from][id].held) {
             g->queue[kept++] = *f;
         } else if (is_heard(g, f->from, id)) {
-            node_message(g->nodes[id], f->from, &f->msg);
+            node_on_message(g->nodes[id], f->from, &f->msg);
         } else {
             peer_msg_done(&f->msg);
         }
@@ -523,7 +524,7 @@ static void checkpoint_end(struct rig *g, raft_id id)
 static void turn(struct rig *g, raft_id id)
 {
     g->woken[id] = false;
-    node_begin(g->nodes[id], g->now, rig_wall_ms(g));
+    node_begin_turn(g->nodes[id], g->now, rig_wall_ms(g));
     deliver(g, id);
     if (g->batches[id] && !g->disk_held[id]) {
         const struct node_batch *batch = g->batches[id];
@@ -612,7 +613,7 @@ static raft_id agreed_leader(const struct rig *g)
     raft_id leader = 0;
 
     for (raft_id id = 1; id <= g->count; id++) {
-        struct node_public p = rig_public(g, id);
+        struct node_status p = rig_public(g, id);
         if (!runs(g, id) || p.state == NODE_UNCONFIGURED || p.state == NODE_REMOVED) {
             continue;
         }
@@ -639,14 +640,14 @@ raft_id rig_leader(struct rig *g)
 void rig_write(struct rig *g, raft_id id, uint64_t token, const char *key, const char *value,
                mono_ms timeout)
 {
-    node_begin(g->nodes[id], g->now, rig_wall_ms(g));
+    node_begin_turn(g->nodes[id], g->now, rig_wall_ms(g));
     node_write(g->nodes[id], token, rig_put(key, value), g->now + timeout);
     end_turn(g, id);
 }
 
 void rig_read(struct rig *g, raft_id id, uint64_t token, mono_ms timeout)
 {
-    node_begin(g->nodes[id], g->now, rig_wall_ms(g));
+    node_begin_turn(g->nodes[id], g->now, rig_wall_ms(g));
     node_read(g->nodes[id], token, g->now + timeout);
     end_turn(g, id);
 }
@@ -677,8 +678,8 @@ struct peer_change rig_add(raft_id id)
 void rig_change(struct rig *g, raft_id via, uint64_t token, const struct peer_change *change,
                 mono_ms timeout)
 {
-    node_begin(g->nodes[via], g->now, rig_wall_ms(g));
-    node_change(g->nodes[via], token, change, g->now + timeout);
+    node_begin_turn(g->nodes[via], g->now, rig_wall_ms(g));
+    node_request_change(g->nodes[via], token, change, g->now + timeout);
     end_turn(g, via);
 }
 
@@ -699,7 +700,7 @@ static const struct node_answer *find_step(const struct rig *g, uint64_t token,
 {
     for (uint32_t i = 0; i < g->answers_count; i++) {
         const struct node_answer *a = &g->answers[i];
-        if (a->token == token && a->change && a->change->step == step) {
+        if (a->token == token && a->change_reply && a->change_reply->step == step) {
             return a;
         }
     }
@@ -724,7 +725,8 @@ uint32_t rig_told(const struct rig *g, uint64_t token, enum peer_change_step ste
 
     for (uint32_t i = 0; i < g->answers_count; i++) {
         const struct node_answer *a = &g->answers[i];
-        count += a->token == token && a->is_progress && (step == 0 || a->change->step == step);
+        count +=
+            a->token == token && a->is_progress && (step == 0 || a->change_reply->step == step);
     }
     return count;
 }
@@ -740,7 +742,7 @@ const struct node_answer *rig_do(struct rig *g, raft_id via, const struct peer_c
 
 static void grow(struct rig *g, uint32_t voters)
 {
-    node_begin(g->nodes[1], g->now, rig_wall_ms(g));
+    node_begin_turn(g->nodes[1], g->now, rig_wall_ms(g));
     node_bootstrap(g->nodes[1], 999999, g->now + 1000);
     assert_code(rig_wait(g, 999999), 0);
     for (raft_id id = 2; id <= voters; id++) {
@@ -769,7 +771,7 @@ void rig_grow_with(struct rig *g, uint32_t count, uint32_t voters,
 static void found_at_level_1(raft_id id, struct node_config *c)
 {
     (void)id;
-    c->founds_at_level_1 = true;
+    c->uses_state_level_1 = true;
 }
 
 void rig_grow_at_level_1(struct rig *g, uint32_t count, uint32_t voters)

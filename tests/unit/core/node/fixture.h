@@ -54,7 +54,7 @@ struct rig {
     const struct node_checkpoint *checkpointing[RIG_NODES_MAX + 1];
     mono_ms checkpoint_at[RIG_NODES_MAX + 1];
     struct rig_link links[RIG_NODES_MAX + 1][RIG_NODES_MAX + 1]; /* from one node to another */
-    struct node_target targets[RIG_NODES_MAX + 1][NODE_TARGETS_MAX];
+    struct node_link_target targets[RIG_NODES_MAX + 1][NODE_TARGETS_MAX];
     uint32_t targets_count[RIG_NODES_MAX + 1];
     struct node_answer answers[RIG_ANSWERS_MAX]; /* in the order of arrival */
     raft_id answered_by[RIG_ANSWERS_MAX];
@@ -151,7 +151,7 @@ const struct node_answer *rig_do(struct rig *g, raft_id via, const struct peer_c
 /* ---- Reads and writes ---- */
 
 const struct raft_member *rig_member(const struct rig *g, raft_id at, raft_id id);
-struct node_public rig_public(const struct rig *g, raft_id id);
+struct node_status rig_public(const struct rig *g, raft_id id);
 struct raft_view rig_view(const struct rig *g, raft_id id);
 #define assert_code(answer, expected)                                                              \
     do {                                                                                           \

@@ -28,7 +28,7 @@ static void configure(raft_id id, struct node_config *c)
 static void configure_earlier(raft_id id, struct node_config *c)
 {
     configure(id, c);
-    c->founds_at_level_1 = true;
+    c->uses_state_level_1 = true;
 }
 
 static struct rig *grow(struct rig *g, uint32_t voters)
@@ -69,14 +69,14 @@ struct blob *grant_of(uint64_t lease)
 {
     const struct state_op op = {.type = STATE_OP_GRANT, .lease = lease, .ttl_s = TTL_MS / 1000};
 
-    return state_txn_of(NULL, &op);
+    return state_txn_encode_single(NULL, &op);
 }
 
 struct blob *revocation_of(uint64_t lease)
 {
     const struct state_op op = {.type = STATE_OP_REVOKE, .flags = STATE_IN_PARTS, .lease = lease};
 
-    return state_txn_of(NULL, &op);
+    return state_txn_encode_single(NULL, &op);
 }
 
 struct blob *put_of(const char *key, uint64_t lease)
@@ -87,12 +87,12 @@ struct blob *put_of(const char *key, uint64_t lease)
                                 .key_size = (uint16_t)strlen(key),
                                 .lease = lease};
 
-    return state_txn_of(NULL, &op);
+    return state_txn_encode_single(NULL, &op);
 }
 
 static struct node *in_turn(struct rig *g, raft_id id)
 {
-    node_begin(g->nodes[id], g->now, rig_wall_ms(g));
+    node_begin_turn(g->nodes[id], g->now, rig_wall_ms(g));
     return g->nodes[id];
 }
 
@@ -121,7 +121,7 @@ uint64_t ask_times(struct rig *g, raft_id via, uint32_t count)
     for (uint32_t i = 0; i < PEER_LEASES_MAX; i++) {
         ids[i] = i + 1;
     }
-    node_time_leases(in_turn(g, via), ++last_token, ids, count, g->now + PATIENCE_MS);
+    node_query_lease_times(in_turn(g, via), ++last_token, ids, count, g->now + PATIENCE_MS);
     return last_token;
 }
 
@@ -163,13 +163,13 @@ void repeat_op(struct rig *g, struct state_op op, uint32_t count)
 /* The entries take no revision. */
 void trim_log(struct rig *g)
 {
-    raft_index last = rig_view(g, 1).last;
+    raft_index last = rig_view(g, 1).last_index;
 
     g->checkpoints = true;
     for (int i = 0; i < 60; i++) {
-        succeeds(g, submit(g, 1, state_txn_of(NULL, NULL)));
+        succeeds(g, submit(g, 1, state_txn_encode_single(NULL, NULL)));
     }
-    run_until(g, rig_view(g, 1).base > last);
+    run_until(g, rig_view(g, 1).base_index > last);
 }
 
 const struct state *state_at(const struct rig *g, raft_id id)

@@ -14,7 +14,7 @@ static struct node_health health_at(const struct rig *g, raft_id id)
 
 static void say_disk(struct rig *g, raft_id id, enum peer_disk disk)
 {
-    node_set_disk(g->nodes[id], disk);
+    node_set_disk_state(g->nodes[id], disk);
     node_set_disk_stalled(g->nodes[id], disk == PEER_DISK_STALLED);
     g->woken[id] = true;
     rig_run(g, SLACK_MS);
@@ -54,12 +54,12 @@ static void a_stalled_disk_is_refused_without_an_entry(void **state)
     struct rig *g = cluster(state, 3, 3);
 
     say_disk(g, 2, PEER_DISK_STALLED);
-    raft_index last = rig_view(g, 1).last;
+    raft_index last = rig_view(g, 1).last_index;
     assert_says(ask(g, PEER_CHANGE_DEMOTE, 3), "the disk of n2 is stalled");
     assert_code(ask(g, PEER_CHANGE_REMOVE, 1), -RD_EWOULD_LOSE_QUORUM);
     assert_code(ask(g, PEER_CHANGE_TRANSFER, 2), -RD_ENOT_CAUGHT_UP);
-    assert_int_equal(rig_view(g, 1).last, last);
-    assert_int_equal(ask(g, PEER_CHANGE_TRANSFER, 0)->change->to, 3);
+    assert_int_equal(rig_view(g, 1).last_index, last);
+    assert_int_equal(ask(g, PEER_CHANGE_TRANSFER, 0)->change_reply->to, 3);
 }
 
 static void all_members_count_alike(void **state)
@@ -71,9 +71,10 @@ static void all_members_count_alike(void **state)
     succeeds(g, submit(g, 1, put_of("k", 0)));
     rig_run(g, LAG_MS + SLACK_MS);
     for (raft_id id = 1; id <= 3; id++) {
-        assert_memory_equal(&((struct raft_tally){.reachable = 3, .writable = 2, .healthy = 1}),
-                            &((struct raft_tally[]){health_at(g, id).tally}),
-                            sizeof(struct raft_tally));
+        assert_memory_equal(
+            &((struct raft_voter_counts){.reachable = 3, .writable = 2, .healthy = 1}),
+            &((struct raft_voter_counts[]){health_at(g, id).voter_counts}),
+            sizeof(struct raft_voter_counts));
         assert_false(node_is_unwritable(g->nodes[id], g->now));
     }
     say_disk(g, 3, PEER_DISK_STALLED);
@@ -82,13 +83,13 @@ static void all_members_count_alike(void **state)
     }
     g->disk_held[2] = false;
     say_disk(g, 3, PEER_DISK_OK);
-    assert_int_equal(health_at(g, 3).tally.healthy, 3);
+    assert_int_equal(health_at(g, 3).voter_counts.healthy, 3);
 }
 
 static void with_probes(raft_id id, struct node_config *c)
 {
     (void)id;
-    c->probe_ms = PROBE_MS;
+    c->disk_probe_interval_ms = PROBE_MS;
 }
 
 /* All disks hang from then on, each with its probe. */
@@ -117,7 +118,7 @@ static void a_leader_gives_way_for_a_write_but_not_for_a_probe(void **state)
 
     say_disk(g, leader, PEER_DISK_STALLED);
     assert_true(rig_public(g, leader).is_leader);
-    assert_int_equal(health_at(g, leader % 3 + 1).tally.writable, 2);
+    assert_int_equal(health_at(g, leader % 3 + 1).voter_counts.writable, 2);
     g->disk_held[leader % 3 + 1] = g->disk_held[(leader + 1) % 3 + 1] = false;
     succeeds(g, submit(g, leader, put_of("k", 0)));
     assert_int_not_equal(rig_leader(g), leader);

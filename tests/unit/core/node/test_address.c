@@ -525,10 +525,10 @@ static void only_members_report_the_address_of_a_member(void **state)
     h.id = 4;
     h.store.bytes[5] = 77;
     h.process = 4711;
-    h.found_count = 1;
-    h.found[0].id = 3;
-    (void)snprintf(h.found[0].address, sizeof h.found[0].address, "h3.wrong:7400");
-    node_hello(g.nodes[1], &h);
+    h.moved_count = 1;
+    h.moved_members[0].id = 3;
+    (void)snprintf(h.moved_members[0].address, sizeof h.moved_members[0].address, "h3.wrong:7400");
+    node_on_hello(g.nodes[1], &h);
     rig_kill(&g, 3);
     for (uint32_t i = 0; i < 600; i++) {
         rig_run(&g, 10);

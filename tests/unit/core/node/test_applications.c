@@ -65,7 +65,7 @@ static raft_id transfer(struct rig *g, raft_id via, raft_id to)
     const struct node_answer *a = rig_do(g, via, &c);
 
     assert_code(a, 0);
-    return a->change->to;
+    return a->change_reply->to;
 }
 
 static void assert_leads(const struct rig *g, raft_id id)
@@ -122,7 +122,7 @@ static void all_members_know_the_hosts(void **state)
     struct rig *g = with(state, "ed-");
 
     rig_run(g, 600);
-    assert_true(node_member_host(g->nodes[3], 1).has_exec);
+    assert_true(node_member_host(g->nodes[3], 1).has_holder);
     assert_true(node_member_host(g->nodes[3], 2).is_drained);
     rig_restart(g, 2); /* it reports nothing until node_set_drained() */
     rig_run(g, 600);
@@ -176,14 +176,15 @@ static void an_exec_that_hangs_has_failed(void **state)
     struct rig *g = with(state, "eee");
     int led_ms = 0;
 
-    apps[1][0].grace_ms = apps[2][0].grace_ms = apps[3][0].grace_ms = 1000;
+    apps[1][0].stop_grace_ms = apps[2][0].stop_grace_ms = apps[3][0].stop_grace_ms = 1000;
     for (int ms = 0; ms < 5000; ms += 10) {
-        apps[1][0].asked_at = ms < 2000 ? g->now : apps[1][0].asked_at;
+        apps[1][0].claim_requested_at = ms < 2000 ? g->now : apps[1][0].claim_requested_at;
         led_ms += rig_public(g, 3).is_leader ? 10 : 0;
-        apps[3][0].asked_at = led_ms > 400 ? g->now : 0; /* a standby asks only once it leads */
+        apps[3][0].claim_requested_at =
+            led_ms > 400 ? g->now : 0; /* a standby asks only once it leads */
         assert_true(ms > 2400 || rig_public(g, 1).is_leader);
         for (raft_id id = 1; id <= 3; id++) {
-            node_application_check(g->nodes[id], &apps[id][0]);
+            node_application_end_if_hung(g->nodes[id], &apps[id][0]);
         }
         rig_run(g, 10);
     }
@@ -233,7 +234,7 @@ static void a_leader_in_maintenance_waits_for_its_command_only_in_that_term(void
     struct permit permit = {.member = 1};
     struct buf value = BUF_INIT;
 
-    memcpy(permit.store, UUID_TEXT(node_member_store(g->nodes[1], 1)), sizeof permit.store);
+    memcpy(permit.store_id, UUID_TEXT(node_member_store(g->nodes[1], 1)), sizeof permit.store_id);
     permit_encode(&permit, &value);
     rig_write(g, 1, 1, PERMIT_KEY, buf_str(&value), 1000);
     buf_done(&value);
@@ -250,10 +251,10 @@ static void a_voter_with_a_low_disk_gets_it_when_it_has_space(void **state)
 {
     struct rig *g = with(state, "e--");
 
-    node_set_space(g->nodes[1], &(struct node_space){.low = true, .path = "/"});
+    node_set_space(g->nodes[1], &(struct node_disk_space){.low = true, .path = "/"});
     rig_run(g, 200);
     assert_stays(g, 2);
-    node_set_space(g->nodes[1], &(struct node_space){.path = "/"});
+    node_set_space(g->nodes[1], &(struct node_disk_space){.path = "/"});
     rig_run(g, 400);
     assert_leads(g, 1);
 }
@@ -352,13 +353,13 @@ static bool drops_rows_of_3(struct rig *g, raft_id from, raft_id to, const struc
 static void the_priority_0_makes_no_claim_until_it_has_heard_each_voter(void **state)
 {
     struct rig *g = with(state, "--d");
-    struct node_public holder;
+    struct node_status holder;
 
     node_set_priority(g->nodes[2], 0);
     g->drop = drops_rows_of_3;
     assert_int_equal(transfer(g, 1, 0), 2);
     rig_run(g, 400);
-    node_public_for_holder(g->nodes[2], g->now, &holder);
+    node_status_for_holder(g->nodes[2], g->now, &holder);
     assert_false(rig_public(g, 2).is_leader || holder.is_leader);
     rig_run(g, 200);
     assert_leads(g, 2);
@@ -464,9 +465,9 @@ static raft_term crash_for(struct rig *g, mono_ms duration, unsigned broken)
         for (raft_id id = 1; id <= g->count; id++) {
             struct application *app = &apps[id][0];
 
-            if (app->since && !app->is_present && g->now >= restart_at[id]) {
+            if (app->connected_at && !app->is_connected && g->now >= restart_at[id]) {
                 come_as(g, id, 0, *app);
-            } else if (app->is_present && broken >> id & 1 &&
+            } else if (app->is_connected && broken >> id & 1 &&
                        (!app->is_exec || rig_public(g, id).is_leader)) {
                 restart_at[id] = g->now + 1000 + 100 * id;
                 go(g, id, 0, app->is_exec ? APPLICATION_FAILED : APPLICATION_STOPPED);

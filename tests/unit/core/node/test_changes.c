@@ -15,22 +15,22 @@ static void one_becomes_three_through_each_kind_of_node(void **state)
     rig_grow(&g, 4, 1);
     const struct node_answer *a = add(&g, 1, 2); /* the leader, alone */
     assert_code(a, 0);
-    assert_int_equal(a->change->step, PEER_CHANGE_DONE);
-    assert_int_equal(a->change->role, RAFT_VOTER);
-    assert_int_equal(a->change->index, committed(&g, 1));
+    assert_int_equal(a->change_reply->step, PEER_CHANGE_DONE);
+    assert_int_equal(a->change_reply->role, RAFT_VOTER);
+    assert_int_equal(a->change_reply->index, committed(&g, 1));
     assert_code(add_learner(&g, 1, 4), 0);
     assert_int_equal(rig_member(&g, 1, 4)->role, RAFT_LEARNER);
     rig_run(&g, 300);
     a = add(&g, 4, 3); /* a learner */
     assert_code(a, 0);
-    assert_int_equal(a->change->role, RAFT_VOTER);
+    assert_int_equal(a->change_reply->role, RAFT_VOTER);
     a = promote(&g, 2, 4, false); /* a follower */
     assert_code(a, 0);
-    assert_int_equal(a->change->index, committed(&g, 1));
+    assert_int_equal(a->change_reply->index, committed(&g, 1));
     rig_run(&g, 300);
     for (raft_id at = 1; at <= 4; at++) {
         assert_int_equal(raft_membership(node_raft(g.nodes[at]))->members_count, 4);
-        assert_int_equal(membership_voters(raft_membership(node_raft(g.nodes[at]))), 4);
+        assert_int_equal(membership_voter_count(raft_membership(node_raft(g.nodes[at]))), 4);
         assert_int_equal(rig_public(&g, at).leader, 1);
     }
     rig_write(&g, 3, 1, "k", "v", 1000);
@@ -66,7 +66,7 @@ static void without_waiting_the_answer_comes_for_the_learner(void **state)
     g.drop = drop_appends;
     const struct node_answer *a = rig_do(&g, 1, &c);
     assert_code(a, 0);
-    assert_int_equal(a->change->role, RAFT_LEARNER);
+    assert_int_equal(a->change_reply->role, RAFT_LEARNER);
     assert_true(rig_member(&g, 1, 2)->auto_promote);
     assert_code(rig_do(&g, 1, &c), 0); /* the same again */
     g.drop = NULL;
@@ -83,8 +83,8 @@ static void a_learner_stays_one_until_it_is_promoted(void **state)
     rig_grow(&g, 2, 1);
     const struct node_answer *a = add_learner(&g, 1, 2);
     assert_code(a, 0);
-    assert_int_equal(a->change->role, RAFT_LEARNER);
-    assert_int_equal(a->change->index, committed(&g, 1));
+    assert_int_equal(a->change_reply->role, RAFT_LEARNER);
+    assert_int_equal(a->change_reply->index, committed(&g, 1));
     rig_run(&g, 2000);
     assert_int_equal(rig_member(&g, 1, 2)->role, RAFT_LEARNER);
     assert_int_equal(rig_public(&g, 2).role, RAFT_LEARNER);
@@ -94,7 +94,7 @@ static void a_learner_stays_one_until_it_is_promoted(void **state)
     assert_code(promote(&g, 1, 2, false), 0); /* it is one already */
     a = demote(&g, 2, 2);
     assert_code(a, 0);
-    assert_int_equal(a->change->role, RAFT_LEARNER);
+    assert_int_equal(a->change_reply->role, RAFT_LEARNER);
     rig_run(&g, 2000);
     assert_int_equal(rig_member(&g, 1, 2)->role,
                      RAFT_LEARNER); /* demoted, so it is not promoted again */
@@ -125,10 +125,10 @@ static void progress_is_reported_but_not_too_often(void **state)
     g.drop = NULL;
     const struct node_answer *a = rig_wait(&g, 1);
     assert_code(a, 0);
-    assert_int_equal(a->change->role, RAFT_VOTER);
+    assert_int_equal(a->change_reply->role, RAFT_VOTER);
     assert_in_range(rig_told(&g, 1, (enum peer_change_step)0), 2, 8);
     for (uint32_t i = 0; i < g.answers_count; i++) {
-        const struct peer_change_reply *r = g.answers[i].change;
+        const struct peer_change_reply *r = g.answers[i].change_reply;
         if (g.answers[i].token == 1 && r->step == PEER_CHANGE_CATCHING_UP) {
             assert_true(r->match <= r->last && r->last > 60);
         }
@@ -378,7 +378,7 @@ static void a_member_of_another_cluster_is_not_added(void **state)
     struct rig g;
 
     rig_grow(&g, 3, 2);
-    node_begin(g.nodes[3], g.now, 0);
+    node_begin_turn(g.nodes[3], g.now, 0);
     node_bootstrap(g.nodes[3], 5, g.now + 1000);
     assert_code(rig_wait(&g, 5), 0);
     raft_index index = committed(&g, 1);
@@ -424,10 +424,10 @@ static void a_hello_from_before_the_removal_does_not_count(void **state)
     rig_empty(&g, 3);
     assert_code(add(&g, 1, 3), 0);
     const struct uuid now = {.bytes = {0x50, 3, g.stores[3]}};
-    assert_true(uuid_equal(&rig_member(&g, 1, 3)->store, &now));
+    assert_true(uuid_equal(&rig_member(&g, 1, 3)->store_id, &now));
     rig_write(&g, 3, 2, "k", "v", 1000); /* its first request has a number that was used before */
     assert_code(rig_wait(&g, 2), 0);
-    assert_false(rig_answer(&g, 2)->result.repeated);
+    assert_false(rig_answer(&g, 2)->result.is_duplicate);
     rig_run(&g, 200);
     assert_int_equal(state_revision(node_state(g.nodes[1])), RIG_FIRST_REVISION + 2);
     for (raft_id id = 1; id <= 3; id++) {
@@ -489,7 +489,7 @@ static void a_leader_that_was_replaced_early_does_not_answer(void **state)
     rig_run(&g, 600);
     rig_cut(&g, 1, true);
     for (raft_id id = 2; id <= 3; id++) {
-        node_begin(g.nodes[id], g.now, 0);
+        node_begin_turn(g.nodes[id], g.now, 0);
         node_peer_gone(g.nodes[id], 1);
     }
     assert_code(add_learner(&g, 2, 4), 0);
@@ -569,7 +569,8 @@ static void one_change_at_a_time(void **state)
     g.drop = NULL;
     assert_code(rig_wait(&g, 1), 0);
     assert_code(rig_wait(&g, 4), 0);
-    assert_int_equal(rig_answer(&g, 1)->change->index, rig_answer(&g, 4)->change->index);
+    assert_int_equal(rig_answer(&g, 1)->change_reply->index,
+                     rig_answer(&g, 4)->change_reply->index);
     rig_done(&g);
 }
 
@@ -605,8 +606,8 @@ static void incomplete_changes_are_refused(void **state)
         struct peer_msg msg = {.type = PEER_CHANGE, .change = c};
         c->incarnation = 1;
         c->seq = (uint64_t)(100 + i);
-        node_begin(g.nodes[1], g.now, 0);
-        node_message(g.nodes[1], 2, &msg);
+        node_begin_turn(g.nodes[1], g.now, 0);
+        node_on_message(g.nodes[1], 2, &msg);
         rig_run(&g, 5);
     }
     assert_int_equal(rig_leader(&g), 1);

@@ -27,11 +27,11 @@ static int restore(struct rig *g, struct node *n, const struct node_checkpoint *
 {
     const struct rig_disk *disk = &g->disks[1];
 
-    node_restore_hard(n, &disk->cluster, disk->term, disk->vote, disk->loyal_ms);
+    node_restore_hard_state(n, &disk->cluster, disk->term, disk->vote, disk->loyal_ms);
     for (uint32_t i = 0; i < f->rows.count; i++) {
         const struct state_row *row = &f->rows.rows[i];
-        assert_int_equal(node_restore_row(n, f->rows.bytes.data + row->key_at, row->key_size,
-                                          f->rows.bytes.data + row->value_at, row->value_size),
+        assert_int_equal(node_restore_row(n, f->rows.bytes.data + row->key_offset, row->key_size,
+                                          f->rows.bytes.data + row->value_offset, row->value_size),
                          0);
     }
     for (raft_index i = 0; i < last; i++) {
@@ -50,7 +50,7 @@ static void a_node_with_a_checkpointed_state_replays_nothing(void **state)
     rig_grow(&g, 1, 1);
     write_some(&g, 0, 10);
     assert_true(node_checkpoint_wanted(g.nodes[1]));
-    assert_true(node_checkpoint_bytes(g.nodes[1]) > 0);
+    assert_true(node_unsaved_state_bytes(g.nodes[1]) > 0);
     const struct node_checkpoint *f = node_checkpoint_take(g.nodes[1]);
     assert_true(f->replaces_all);
     assert_false(node_checkpoint_wanted(g.nodes[1]));
@@ -58,8 +58,8 @@ static void a_node_with_a_checkpointed_state_replays_nothing(void **state)
     assert_int_equal(restore(&g, n, f, g.disks[1].entries_count), 0);
     node_start(n, g.now, &fresh);
     raft_view_get(node_raft(n), &view);
-    assert_int_equal(view.commit, f->position.at.index);
-    assert_int_equal(state_index(node_state(n)), f->position.at.index);
+    assert_int_equal(view.commit, f->position.log_point.index);
+    assert_int_equal(state_applied_index(node_state(n)), f->position.log_point.index);
     assert_true(state_digest(node_state(n)) == state_digest(node_state(g.nodes[1])));
     assert_false(node_checkpoint_wanted(n)); /* it is on disk already */
     assert_int_equal(raft_membership_committed(node_raft(n))->members_count, 1);
@@ -76,14 +76,14 @@ static void a_checkpoint_that_is_not_of_this_log_is_refused(void **state)
     write_some(&g, 0, 10);
     struct node_checkpoint f = *node_checkpoint_take(g.nodes[1]);
     struct node *n = born();
-    assert_int_equal(restore(&g, n, &f, f.position.at.index - 1),
+    assert_int_equal(restore(&g, n, &f, f.position.log_point.index - 1),
                      -RD_ECORRUPT); /* the log is shorter */
     node_free(n);
     n = born();
     f.position.digest++;
-    assert_int_equal(restore(&g, n, &f, f.position.at.index), -RD_ECORRUPT);
+    assert_int_equal(restore(&g, n, &f, f.position.log_point.index), -RD_ECORRUPT);
     node_restore_empty_state(n);
-    assert_int_equal(state_index(node_state(n)), 0);
+    assert_int_equal(state_applied_index(node_state(n)), 0);
     node_free(n);
     rig_done(&g);
 }
@@ -100,8 +100,8 @@ static const struct node_out *run_alone(const struct rig *g, struct node *n)
     do {
         at += 100;
         node_out_clear(n);
-        node_begin(n, at, 0);
-        out = node_end(n);
+        node_begin_turn(n, at, 0);
+        out = node_end_turn(n);
         if (out->batch) {
             node_persisted(n, out->batch->seq);
         }
@@ -118,7 +118,7 @@ static void a_command_of_a_later_version_is_not_skipped(void **state)
     rig_grow(&g, 1, 1);
     write_some(&g, 0, 10);
     const struct node_checkpoint f = *node_checkpoint_take(g.nodes[1]);
-    raft_index known = f.position.at.index + 1;
+    raft_index known = f.position.log_point.index + 1;
     write_some(&g, 10, 13);
     const struct rig_disk *disk = &g.disks[1];
     struct node *n = born();
@@ -129,7 +129,7 @@ static void a_command_of_a_later_version_is_not_skipped(void **state)
     (void)snprintf(words, sizeof words,
                    "entry %" PRIu64 " is a command that this raftd does not know", known + 1);
     assert_non_null(strstr(out->fatal_why, words));
-    assert_int_equal(state_index(node_state(n)), known);
+    assert_int_equal(state_applied_index(node_state(n)), known);
     node_free(n);
     rig_done(&g);
 }

@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 static const char HOME[] = "h3:7400", AWAY[] = "h3.copy:7400";
-static const struct peer_refusal AS_COPY = {.code = -RD_EINVALID, .is_copy = true};
+static const struct peer_refusal AS_COPY = {.code = -RD_EINVALID, .is_copied_store = true};
 
 static struct rig g;
 
@@ -38,10 +38,10 @@ static struct peer_hello other(raft_id id, const char *address, uint64_t starts)
 static bool is_refused(const struct peer_hello *h, const char *reached)
 {
     struct peer_refusal refusal = {0};
-    const int code = node_copy_check(g.nodes[1], h, reached, &refusal);
+    const int code = node_check_copied_store(g.nodes[1], h, reached, &refusal);
 
-    assert_int_equal(code, refusal.is_copy ? -RD_EINVALID : 0);
-    return refusal.is_copy;
+    assert_int_equal(code, refusal.is_copied_store ? -RD_EINVALID : 0);
+    return refusal.is_copied_store;
 }
 
 static bool says_copy(raft_id id)
@@ -53,10 +53,10 @@ static void restart_with_memo(raft_id id)
 {
     struct buf memo = BUF_INIT;
 
-    node_save_copies(g.nodes[id], &memo);
+    node_save_copy_facts(g.nodes[id], &memo);
     buf_put_str(&memo, "older bytes");
     rig_restart(&g, id);
-    assert_true(node_restore_copies(g.nodes[id], memo.data, memo.size));
+    assert_true(node_restore_copy_facts(g.nodes[id], memo.data, memo.size));
     buf_done(&memo);
 }
 
@@ -129,7 +129,7 @@ static void the_starts_of_another_store_do_not_count(void **state)
     (void)state;
     earlier.process++;
     earlier.store.bytes[5] ^= 1;
-    node_hello(g.nodes[1], &earlier);
+    node_on_hello(g.nodes[1], &earlier);
     node_link_up(g.nodes[1], 3, HOME);
     assert_false(is_refused(&moved, ""));
 }
@@ -139,7 +139,7 @@ static void a_refused_copy_tells_all_until_it_is_dialled(void **state)
     (void)state;
     rig_cut(&g, 3, true);
     rig_run(&g, 2000);
-    node_refused(g.nodes[3], 2, &AS_COPY);
+    node_on_peer_refusal(g.nodes[3], 2, &AS_COPY);
     restart_with_memo(3);
     const struct peer_hello copy = other(3, AWAY, 5), clone = other(3, HOME, 5);
     assert_true(is_refused(&copy, "") && is_refused(&copy, AWAY) && is_refused(&clone, ""));
@@ -152,7 +152,7 @@ static void a_refused_copy_tells_all_until_it_is_dialled(void **state)
 static void the_original_ignores_such_a_refusal(void **state)
 {
     (void)state;
-    node_refused(g.nodes[3], 2, &AS_COPY);
+    node_on_peer_refusal(g.nodes[3], 2, &AS_COPY);
     assert_false(says_copy(3));
 }
 
@@ -160,7 +160,7 @@ static void only_a_member_calls_a_node_a_copy(void **state)
 {
     (void)state;
     move_unrecorded();
-    node_refused(g.nodes[3], 4, &AS_COPY);
+    node_on_peer_refusal(g.nodes[3], 4, &AS_COPY);
     assert_false(says_copy(3));
 }
 
@@ -168,7 +168,7 @@ static void a_link_to_another_address_confirms_nothing(void **state)
 {
     (void)state;
     move_unrecorded();
-    node_refused(g.nodes[3], 2, &AS_COPY);
+    node_on_peer_refusal(g.nodes[3], 2, &AS_COPY);
     rig_run(&g, 1000);
     assert_true(says_copy(3));
 }
@@ -194,7 +194,7 @@ static void an_original_that_stands_still_keeps_its_place(void **state)
     rig_restart(&g, 3);
     for (int i = 0; i < 20; i++) {
         rig_run(&g, 500);
-        node_peer_mute(g.nodes[1], 3);
+        node_on_dial_unanswered(g.nodes[1], 3);
         assert_false(g.links[1][3].up);
     }
     rig_run(&g, 3000);
@@ -205,12 +205,12 @@ static void an_original_that_stands_still_keeps_its_place(void **state)
 static bool takes_term(const struct peer_hello *h)
 {
     const raft_term term = rig_view(&g, 2).term + 1;
-    struct peer_msg msg = {.type = PEER_RAFT, .process = h->process};
+    struct peer_msg msg = {.type = PEER_RAFT, .sender_process = h->process};
 
     msg.raft = (struct raft_msg){
         .type = RAFT_MSG_APPEND, .cluster = h->cluster, .from = 1, .to = 2, .term = term};
-    node_hello(g.nodes[2], h);
-    assert_true(node_message(g.nodes[2], 1, &msg));
+    node_on_hello(g.nodes[2], h);
+    assert_true(node_on_message(g.nodes[2], 1, &msg));
     return rig_view(&g, 2).term == term;
 }
 
@@ -246,12 +246,12 @@ static void a_damaged_memo_is_ignored(void **state)
     struct buf memo = BUF_INIT;
 
     (void)state;
-    node_save_copies(g.nodes[1], &memo);
-    assert_false(node_restore_copies(g.nodes[2], memo.data, memo.size));
+    node_save_copy_facts(g.nodes[1], &memo);
+    assert_false(node_restore_copy_facts(g.nodes[2], memo.data, memo.size));
     for (size_t i = 0; i < memo.size; i++) {
-        assert_false(node_restore_copies(g.nodes[1], memo.data, i));
+        assert_false(node_restore_copy_facts(g.nodes[1], memo.data, i));
         memo.data[i] ^= 0x80;
-        assert_false(node_restore_copies(g.nodes[1], memo.data, memo.size));
+        assert_false(node_restore_copy_facts(g.nodes[1], memo.data, memo.size));
         assert_false(is_refused(&copy, "") || says_copy(1));
         memo.data[i] ^= 0x80;
     }
@@ -262,15 +262,16 @@ static void a_full_table_keeps_the_members(void **state)
 {
     const struct peer_hello copy = other(3, AWAY, 0);
     struct peer_hello h = other(2, "h9:7400", 0);
-    const uint64_t edits = node_copies_edits(g.nodes[1]);
+    const uint64_t edits = node_copy_facts_edit_count(g.nodes[1]);
 
     (void)state;
     for (raft_id id = 100; id < 200; id++) {
-        h.process = h.id = h.bindings[1].id = id;
-        node_hello(g.nodes[1], &h);
+        h.process = h.id = h.store_bindings[1].id = id;
+        node_on_hello(g.nodes[1], &h);
         node_link_up(g.nodes[1], id, h.address);
     }
-    assert_true(node_copies_edits(g.nodes[1]) > edits + RAFT_MEMBERS_MAX + RAFT_VOTERS_MAX);
+    assert_true(node_copy_facts_edit_count(g.nodes[1]) >
+                edits + RAFT_MEMBERS_MAX + RAFT_VOTERS_MAX);
     assert_true(is_refused(&copy, ""));
 }
 

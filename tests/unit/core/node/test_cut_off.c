@@ -115,7 +115,7 @@ static void a_learner_that_is_cut_off_advises_no_recovery(void **state)
     }
     block(g, 3, 4); /* or node 3 would become the leader */
     rig_run(g, 5000);
-    assert_int_equal(health_at(g, 4).tally.reachable, 1);
+    assert_int_equal(health_at(g, 4).voter_counts.reachable, 1);
     assert_null(strstr(rig_public(g, 4).reason, "recovery"));
     assert_non_null(strstr(rig_public(g, 4).reason, "raftctl health on a voter"));
     rig_write(g, 4, 900, "k", "v", 100);

@@ -52,7 +52,7 @@ static void assert_unsteady(const struct rig *g, raft_id unsteady)
 {
     for (raft_id at = 1; at <= g->count; at++) {
         for (raft_id id = 1; id <= g->count && !g->dead[at]; id++) {
-            assert_int_equal(node_is_unsteady(g->nodes[at], id), id == unsteady);
+            assert_int_equal(node_voter_is_flapping(g->nodes[at], id), id == unsteady);
         }
     }
 }

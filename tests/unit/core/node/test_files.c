@@ -6,7 +6,7 @@ enum { SLACK_MS = 2000, LONG_MS = 30000 };
 static void lose(struct rig *g, raft_id id, bool is_lost)
 {
     node_set_log_lost(g->nodes[id], is_lost);
-    node_set_disk(g->nodes[id], PEER_DISK_OK);
+    node_set_disk_state(g->nodes[id], PEER_DISK_OK);
     g->woken[id] = true;
 }
 
@@ -36,11 +36,11 @@ static void assert_reads(struct rig *g, raft_id via)
 static void the_only_member_reads_but_does_not_write(void **state)
 {
     struct rig *g = cluster(state, 1, 1);
-    const raft_index last = rig_view(g, 1).last;
+    const raft_index last = rig_view(g, 1).last_index;
 
     lose(g, 1, true);
     assert_no_write(g, 1);
-    assert_int_equal(rig_view(g, 1).last, last);
+    assert_int_equal(rig_view(g, 1).last_index, last);
     assert_reads(g, 1);
     lose(g, 1, false);
     succeeds(g, submit(g, 1, put_of("k", 0)));
@@ -121,8 +121,8 @@ static void a_damaged_voter_is_the_last_choice(void **state)
     const raft_term term = rig_view(g, 1).term;
     rig_run(g, LONG_MS);
     assert_int_equal(rig_view(g, 1).term, term);
-    assert_int_equal(rig_do(g, 1, &(struct peer_change){.kind = PEER_CHANGE_TRANSFER})->change->to,
-                     3);
+    assert_int_equal(
+        rig_do(g, 1, &(struct peer_change){.kind = PEER_CHANGE_TRANSFER})->change_reply->to, 3);
 }
 
 int main(void)

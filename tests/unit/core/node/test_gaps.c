@@ -91,7 +91,7 @@ static void give_hints(struct trial *t)
     for (raft_id id = 1; id <= g->count; id++) {
         if (t->hint_at[id] && g->now >= t->hint_at[id] && !g->dead[id]) {
             t->hint_at[id] = 0;
-            node_begin(g->nodes[id], g->now, 0);
+            node_begin_turn(g->nodes[id], g->now, 0);
             node_peer_gone(g->nodes[id], t->killed);
             g->woken[id] = true;
         }
@@ -121,7 +121,7 @@ static void request(struct trial *t, raft_id at, uint64_t token)
     uint32_t kind = roll(t, t->kinds);
     mono_ms deadline = t->g.now + 10000;
 
-    node_begin(n, t->g.now, 0);
+    node_begin_turn(n, t->g.now, 0);
     if (kind < 2) {
         (kind ? node_write : node_transact)(n, token, rig_put("k", "v"), deadline);
     } else if (kind == 2) {

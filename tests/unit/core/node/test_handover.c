@@ -69,11 +69,11 @@ static void the_best_voter_takes_over(void **state)
     rig_write(&g, 2, 1, "k", "v", 1000);
     const struct node_answer *a = hand_over(&g, 1, 0);
     assert_code(a, 0);
-    assert_int_equal(a->change->from, 1);
-    assert_in_range(a->change->to, 2, 3);
-    assert_int_equal(a->change->term, term + 1);
-    assert_in_range(a->change->gap_ms, 0, 50);
-    assert_int_equal(rig_leader(&g), a->change->to);
+    assert_int_equal(a->change_reply->from, 1);
+    assert_in_range(a->change_reply->to, 2, 3);
+    assert_int_equal(a->change_reply->term, term + 1);
+    assert_in_range(a->change_reply->gap_ms, 0, 50);
+    assert_int_equal(rig_leader(&g), a->change_reply->to);
     assert_int_equal(rig_view(&g, 1).term, term + 1);
     assert_code(rig_wait(&g, 1), 0);
     rig_done(&g);
@@ -90,15 +90,15 @@ static void a_named_voter_takes_over_by_a_request_to_any_node(void **state)
     rig_run(&g, 300);
     const struct node_answer *a = hand_over(&g, 2, 4); /* a follower is asked */
     assert_code(a, 0);
-    assert_int_equal(a->change->from, 3);
-    assert_int_equal(a->change->to, 4);
+    assert_int_equal(a->change_reply->from, 3);
+    assert_int_equal(a->change_reply->to, 4);
     assert_int_equal(rig_leader(&g), 4);
     rig_run(&g, 300);
     assert_code(hand_over(&g, 2, 2), 0); /* the successor itself is asked */
     assert_int_equal(rig_leader(&g), 2);
     a = hand_over(&g, 1, 2); /* it already leads */
     assert_code(a, 0);
-    assert_int_equal(a->change->to, 2);
+    assert_int_equal(a->change_reply->to, 2);
     rig_done(&g);
 }
 
@@ -113,9 +113,9 @@ static void without_waiting_the_answer_comes_at_the_start(void **state)
     g.disk_held[2] = true; /* it cannot vote for itself yet */
     const struct node_answer *a = rig_do(&g, 3, &c);
     assert_code(a, 0);
-    assert_int_equal(a->change->from, 1);
-    assert_int_equal(a->change->to, 2);
-    assert_int_equal(a->change->term, 0);
+    assert_int_equal(a->change_reply->from, 1);
+    assert_int_equal(a->change_reply->to, 2);
+    assert_int_equal(a->change_reply->term, 0);
     assert_int_equal(rig_public(&g, 1).state, NODE_HANDING_OVER);
     g.disk_held[2] = false;
     assert_int_equal(rig_leader(&g), 2);
@@ -184,7 +184,7 @@ static void a_leader_that_hands_over_says_so(void **state)
     struct peer_change c = transfer(2);
     rig_change(&g, 1, 1, &c, 3000);
     rig_run(&g, 10);
-    struct node_public p = rig_public(&g, 1);
+    struct node_status p = rig_public(&g, 1);
     assert_int_equal(p.state, NODE_HANDING_OVER);
     assert_string_equal(node_state_text(p.state), "handing_over");
     assert_string_equal(p.reason, "hands over to n2");
@@ -202,10 +202,10 @@ static void claims_of_clients_delay_the_successors_claim(void **state)
     struct rig g;
 
     settle(&g, 3, 3);
-    struct node_public p = rig_public(&g, 1);
+    struct node_status p = rig_public(&g, 1);
     assert_true(p.is_leader);
     mono_ms until = g.now + p.lease_remaining_ms;
-    node_claim_issued(g.nodes[1]);
+    node_record_issued_claim(g.nodes[1]);
     assert_code(hand_over_at_once(&g, 1, 2), 0);
     mono_ms took = g.now;
     p = rig_public(&g, 2);
@@ -243,7 +243,7 @@ static void without_claims_of_clients_the_successor_claims_at_once(void **state)
 
 static void release(struct rig *g, raft_id id)
 {
-    node_begin(g->nodes[id], g->now, 0);
+    node_begin_turn(g->nodes[id], g->now, 0);
     node_claims_released(g->nodes[id]);
     rig_run(g, 1);
 }
@@ -254,11 +254,11 @@ static void claims_of_stopped_holders_delay_nothing(void **state)
     struct rig g;
 
     settle(&g, 3, 3);
-    node_claim_held(g.nodes[1]);
+    node_record_holder_claim(g.nodes[1]);
     release(&g, 1);
     assert_code(hand_over(&g, 1, 2), 0);
     assert_true(rig_public(&g, 2).is_leader);
-    node_claim_held(g.nodes[1]); /* it has no claim, so there is none to hold */
+    node_record_holder_claim(g.nodes[1]); /* it has no claim, so there is none to hold */
     assert_code(hand_over(&g, 1, 1), 0);
     assert_true(rig_public(&g, 1).is_leader);
     rig_done(&g);
@@ -271,7 +271,7 @@ static void holders_that_stop_end_the_wait(void **state)
     struct rig g;
 
     settle(&g, 3, 3);
-    node_claim_held(g.nodes[1]);
+    node_record_holder_claim(g.nodes[1]);
     assert_code(hand_over(&g, 1, 2), 0);
     rig_run(&g, 30);
     assert_int_equal(rig_public(&g, 2).state, NODE_LEADER);
@@ -287,7 +287,7 @@ static void holders_that_stop_end_the_wait(void **state)
 static void remove_leader_with_holder(struct rig *g, uint32_t timeout_ms)
 {
     settle(g, 3, 3);
-    node_claim_held(g->nodes[1]);
+    node_record_holder_claim(g->nodes[1]);
     rig_change(g, 3, 1, &(struct peer_change){.kind = PEER_CHANGE_REMOVE, .id = 1}, timeout_ms);
     rig_run(g, 100);
     assert_int_equal(rig_public(g, 2).state, NODE_LEADER);
@@ -319,8 +319,8 @@ static void other_claims_still_delay_the_successor(void **state)
 
     settle(&g, 3, 3);
     mono_ms until = g.now + rig_public(&g, 1).lease_remaining_ms;
-    node_claim_issued(g.nodes[1]);
-    node_claim_held(g.nodes[1]);
+    node_record_issued_claim(g.nodes[1]);
+    node_record_holder_claim(g.nodes[1]);
     assert_code(hand_over_at_once(&g, 1, 2), 0);
     release(&g, 1);
     while (g.now < until) {
@@ -339,7 +339,7 @@ static void a_release_after_a_restart_ends_no_wait(void **state)
     struct rig g;
 
     settle(&g, 3, 3);
-    node_claim_held(g.nodes[1]);
+    node_record_holder_claim(g.nodes[1]);
     assert_code(hand_over(&g, 1, 2), 0);
     rig_kill(&g, 1);
     rig_restart(&g, 1);
@@ -360,7 +360,7 @@ static void claims_are_passed_on(void **state)
 
     settle(&g, 3, 3);
     mono_ms until = g.now + rig_public(&g, 1).lease_remaining_ms;
-    node_claim_issued(g.nodes[1]);
+    node_record_issued_claim(g.nodes[1]);
     assert_code(hand_over_at_once(&g, 1, 2), 0);
     assert_code(hand_over(&g, 1, 3), 0);
     assert_true(g.now < until);
@@ -383,12 +383,12 @@ static void claims_that_are_passed_on_do_not_get_longer(void **state)
     settle(&g, 3, 3);
     mono_ms claim = raft_claim_remaining(node_raft(g.nodes[1]), g.now);
     mono_ms until = g.now + (claim * 10 + 7) / 8;
-    node_claim_issued(g.nodes[1]);
+    node_record_issued_claim(g.nodes[1]);
     for (int i = 0; i < 20; i++) {
         raft_id next = leader % 3 + 1;
         assert_code(hand_over_at_once(&g, leader, next), 0);
         leader = next;
-        assert_true(rig_view(&g, leader).claims_after <=
+        assert_true(rig_view(&g, leader).claims_allowed_at <=
                     until + 2 * (mono_ms)(i + 1)); /* time of the messages, and the rounding */
     }
     rig_run(&g, until + 100 - g.now);
@@ -402,12 +402,12 @@ static void a_claim_ends_with_the_lease_in_any_phase_of_the_clock(void **state)
 {
     (void)state;
     struct rig g;
-    struct node_public p;
+    struct node_status p;
 
     settle(&g, 3, 3);
     mono_ms end = g.now + raft_lease_remaining(node_raft(g.nodes[1]), g.now);
     for (mono_ms now = g.now; now < end; now++) {
-        node_public_get(g.nodes[1], now, &p);
+        node_status_get(g.nodes[1], now, &p);
         assert_int_equal(now + 1 + p.lease_remaining_ms, end);
         assert_int_equal(p.is_leader, p.lease_remaining_ms > 0);
         assert_int_equal(p.is_leader, p.reason[0] == 0);
@@ -484,7 +484,7 @@ static void one_hand_over_at_a_time(void **state)
     g.disk_held[2] = false;
     assert_code(rig_wait(&g, 1), 0);
     assert_code(rig_wait(&g, 3), 0);
-    assert_int_equal(rig_answer(&g, 3)->change->to, 2);
+    assert_int_equal(rig_answer(&g, 3)->change_reply->to, 2);
     assert_code(rig_wait(&g, 4), 0);
     rig_done(&g);
 }
@@ -532,7 +532,7 @@ static void a_successor_that_is_stopping_refuses(void **state)
 
     settle(&g, 3, 3);
     rig_retire(&g, 2, 10000);
-    assert_true(node_is_retired(g.nodes[2])); /* it has no open requests */
+    assert_true(node_is_ready_to_exit(g.nodes[2])); /* it has no open requests */
     mono_ms since = g.now;
     const struct node_answer *a = hand_over(&g, 1, 2);
     assert_code(a, -RD_ETRANSFER_FAILED);
@@ -573,9 +573,9 @@ static void a_lost_answer_is_replaced_by_the_view_of_the_asking_node(void **stat
     const struct node_answer *a = hand_over(&g, 3, 2);
     assert_code(a, 0);
     assert_true(g.dropped > 0);
-    assert_int_equal(a->change->from, 1);
-    assert_int_equal(a->change->to, 2);
-    assert_int_equal(a->change->term, rig_view(&g, 2).term);
+    assert_int_equal(a->change_reply->from, 1);
+    assert_int_equal(a->change_reply->to, 2);
+    assert_int_equal(a->change_reply->term, rig_view(&g, 2).term);
     assert_in_range(g.now, since, since + 300);
     rig_done(&g);
 }
@@ -593,8 +593,8 @@ static void the_old_leader_crashes_meanwhile(void **state)
     rig_kill(&g, 1);
     const struct node_answer *a = rig_wait(&g, 1);
     assert_code(a, 0); /* its leadership is over, and another node leads */
-    assert_int_equal(a->change->from, 1);
-    assert_int_equal(a->change->to, rig_leader(&g));
+    assert_int_equal(a->change_reply->from, 1);
+    assert_int_equal(a->change_reply->to, rig_leader(&g));
     rig_done(&g);
 }
 

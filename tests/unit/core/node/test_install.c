@@ -25,7 +25,7 @@ static bool run_until_step(struct rig *g, uint32_t step)
         for (const mono_ms end = g->now + 2000; !g->checkpointing[3]; rig_run(g, 1)) {
             assert_true(g->now < end);
         }
-        if (i == step || g->checkpointing[3]->position.installed) {
+        if (i == step || g->checkpointing[3]->position.is_from_snapshot) {
             return i == step;
         }
         disk_checkpoint(&g->disks[3], g->checkpointing[3]);
@@ -58,7 +58,7 @@ static void a_crash_at_each_step_leaves_the_old_or_the_new_state(void **state)
         leave_behind_with_keys(&g);
         const uint64_t old = digest_of(&g, 3);
         has_step = run_until_step(&g, run / 2);
-        const bool is_new = is_written && g.checkpointing[3]->position.installed;
+        const bool is_new = is_written && g.checkpointing[3]->position.is_from_snapshot;
         if (is_written) {
             disk_checkpoint(&g.disks[3], g.checkpointing[3]);
         }
@@ -86,7 +86,7 @@ static void a_full_disk_at_each_step_leaves_the_old_state_and_no_parts(void **st
         node_checkpoint_failed(g.nodes[3]);
         g.checkpoint_held[3] = false;
         rig_run(&g, 200);
-        assert_true(node_has_keys(g.nodes[3]) && digest_of(&g, 3) == old);
+        assert_true(node_keys_are_loaded(g.nodes[3]) && digest_of(&g, 3) == old);
         assert_int_equal(g.disks[3].staged.count, 0);
         assert_caught_up(&g);
     }
@@ -117,9 +117,9 @@ static void the_sender_waits_for_the_receivers_disk(void **state)
     assert_in_range(sent_to, 1, 2 * PART_BYTES + 8 * 300); /* two parts, and a window */
     assert_false(node_checkpoint_wanted(g.nodes[3]));
     g.checkpoint_held[3] = false;
-    const raft_index base = rig_view(&g, 3).base;
+    const raft_index base = rig_view(&g, 3).base_index;
     rig_run(&g, 100); /* less than the pause between the sender's questions */
-    assert_true(rig_view(&g, 3).base > base);
+    assert_true(rig_view(&g, 3).base_index > base);
     assert_int_equal(twice, 0);
     assert_int_equal(g.disks[1].opened, 1);
     assert_caught_up(&g);
@@ -130,11 +130,11 @@ static void the_sender_waits_for_the_receivers_disk(void **state)
 static void run_until_loading(struct rig *g)
 {
     assert_false(run_until_step(g, UINT32_MAX));
-    assert_true(node_has_keys(g->nodes[3]));
+    assert_true(node_keys_are_loaded(g->nodes[3]));
     g->disks[3].reads_fail = true;
     g->checkpoint_held[3] = false;
     rig_run(g, 300);
-    assert_false(node_has_keys(g->nodes[3]));
+    assert_false(node_keys_are_loaded(g->nodes[3]));
 }
 
 static void the_old_keys_are_freed_before_the_new_ones_are_loaded(void **state)
@@ -145,11 +145,11 @@ static void the_old_keys_are_freed_before_the_new_ones_are_loaded(void **state)
 
     leave_behind_with_keys(&g);
     const uint64_t old = digest_of(&g, 3);
-    const raft_index last = rig_view(&g, 3).last;
+    const raft_index last = rig_view(&g, 3).last_index;
     run_until_loading(&g);
     assert_false(state_get(node_state(g.nodes[3]), "old", 3, &kv));
     assert_true(digest_of(&g, 3) == old);
-    assert_int_equal(rig_view(&g, 3).last, last);
+    assert_int_equal(rig_view(&g, 3).last_index, last);
     rig_read(&g, 3, 2, 10000);
     rig_run(&g, 500);
     assert_null(rig_answer(&g, 2));
@@ -188,7 +188,7 @@ static void wrong_rows_never_replace_a_large_state(void **state)
     rig_cut(&g, 3, false);
     rig_run(&g, 500);
     assert_int_equal(g.disks[1].opened, 1);
-    assert_true(node_has_keys(g.nodes[3]) && g.disks[3].mark.digest == old);
+    assert_true(node_keys_are_loaded(g.nodes[3]) && g.disks[3].mark.digest == old);
     assert_int_equal(g.disks[3].staged.count, 0);
     row->value->data[row->value->size - 1] ^= 1;
     assert_caught_up(&g);

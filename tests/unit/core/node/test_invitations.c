@@ -11,7 +11,7 @@ static const struct node_answer *invite(struct rig *g, raft_id via, raft_id id)
 
 static bool is_open(const struct rig *g, raft_id at, raft_id id)
 {
-    return membership_is_invitation(&rig_member(g, at, id)->store);
+    return membership_is_invitation(&rig_member(g, at, id)->store_id);
 }
 
 /* What raftctl join is told. */
@@ -114,12 +114,12 @@ static void a_second_data_directory_is_refused(void **state)
     begin(&g);
     rig_empty(&g, 4);
     rig_run(&g, 2000);
-    const struct uuid first = rig_member(&g, 1, 4)->store;
+    const struct uuid first = rig_member(&g, 1, 4)->store_id;
     assert_false(is_open(&g, 1, 4));
     rig_empty(&g, 4);
     rig_run(&g, 3000);
-    assert_true(uuid_equal(&rig_member(&g, 1, 4)->store, &first));
-    assert_int_equal(rig_view(&g, 4).last, 0);
+    assert_true(uuid_equal(&rig_member(&g, 1, 4)->store_id, &first));
+    assert_int_equal(rig_view(&g, 4).last_index, 0);
     rig_done(&g);
 }
 
@@ -173,7 +173,7 @@ static void lose_the_entry(struct rig *g)
     begin(g);
     g->drop = drop_appends_to_voters;
     rig_empty(g, 4);
-    for (int i = 0; i < 1000 && rig_view(g, 4).last <= committed(g, 1); i++) {
+    for (int i = 0; i < 1000 && rig_view(g, 4).last_index <= committed(g, 1); i++) {
         g->links[1][4].dial_at = 0;
         rig_run(g, 1);
     }

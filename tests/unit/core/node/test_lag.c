@@ -35,7 +35,7 @@ static void a_node_whose_disk_hangs_renews_no_lease(void **state)
     grant(g, 1);
     uint64_t renewal = renew(g, 3, 1);
     assert_says(rig_wait(g, renewal), "cannot apply");
-    assert_null(state_lease(state_at(g, 1), 1));
+    assert_null(state_find_lease(state_at(g, 1), 1));
 
     grant(g, 2);
     renewal = renew(g, 3, 2);
@@ -66,7 +66,7 @@ static void short_stalls_do_not_add_up(void **state)
             assert_false(is_behind(g));
         }
         g->disk_held[3] = false;
-        run_until(g, state_index(state_at(g, 3)) == state_index(state_at(g, 1)));
+        run_until(g, state_applied_index(state_at(g, 3)) == state_applied_index(state_at(g, 1)));
     }
 }
 
@@ -82,7 +82,7 @@ static bool drop_later_entries(struct rig *g, raft_id from, raft_id to, const st
 
 static void starve(struct rig *g)
 {
-    received_max = rig_view(g, 3).last;
+    received_max = rig_view(g, 3).last_index;
     g->drop = drop_later_entries;
 }
 
@@ -96,7 +96,7 @@ static void heartbeats_alone_show_the_lag(void **state)
     assert_true(is_behind(g));
     g->drop = NULL;
     run_until(g, !is_behind(g));
-    assert_int_equal(state_index(state_at(g, 3)), state_index(state_at(g, 1)));
+    assert_int_equal(state_applied_index(state_at(g, 3)), state_applied_index(state_at(g, 1)));
 }
 
 static void a_node_that_waits_for_a_snapshot_is_behind(void **state)
@@ -118,11 +118,11 @@ static void a_node_that_catches_up_too_slowly_stays_behind(void **state)
 
     starve(g);
     write_some(g, 1);
-    raft_index first = rig_view(g, 1).last;
+    raft_index first = rig_view(g, 1).last_index;
     run_until(g, is_behind(g));
     write_some(g, 2 * APPEND_ENTRIES);
     received_max += APPEND_ENTRIES;
-    run_until(g, state_index(state_at(g, 3)) >= first);
+    run_until(g, state_applied_index(state_at(g, 3)) >= first);
     rig_run(g, SLACK_MS);
     assert_true(is_behind(g));
 }
@@ -130,7 +130,7 @@ static void a_node_that_catches_up_too_slowly_stays_behind(void **state)
 static void apply_one_entry(raft_id id, struct node_config *c)
 {
     (void)id;
-    c->apply_max = 1;
+    c->apply_entries_max = 1;
 }
 
 /* It has all entries, and its turns are rare. */
@@ -150,13 +150,13 @@ static void a_node_that_applies_slowly_is_behind(void **state)
                                               .to = 3,
                                               .term = leader.term,
                                               .commit = leader.commit,
-                                              .index = leader.last,
+                                              .index = leader.last_index,
                                               .log_term = leader.last_term,
-                                              .chain = leader.last_chain}};
+                                              .chain = leader.last_chain_hash}};
 
-        node_begin(g->nodes[3], g->now, 0);
-        node_message(g->nodes[3], 1, &heartbeat);
-        (void)node_end(g->nodes[3]);
+        node_begin_turn(g->nodes[3], g->now, 0);
+        node_on_message(g->nodes[3], 1, &heartbeat);
+        (void)node_end_turn(g->nodes[3]);
         node_out_clear(g->nodes[3]);
     }
     assert_int_equal(rig_view(g, 3).commit, leader.commit);

@@ -25,9 +25,9 @@ static enum leader_history_cause turn(mono_ms ms, raft_id leader, raft_term term
     f.wall_ms += ms;
     f.leader = leader;
     f.term = term;
-    f.heard = leader && leader != SELF ? f.now : f.heard;
+    f.leader_heard_at = leader && leader != SELF ? f.now : f.leader_heard_at;
     leader_history_record(&c, &f);
-    f.late_ms = 0;
+    f.turn_delay_ms = 0;
     return newest()->cause;
 }
 
@@ -36,7 +36,7 @@ static void begin(raft_id leader)
 {
     c = (struct leader_history){0};
     f = (struct leader_history_facts){
-        .wall_ms = EPOCH, .timeout_ms = T, .self = SELF, .is_linked = true};
+        .wall_ms = EPOCH, .election_timeout_ms = T, .self = SELF, .has_link_to_leader = true};
     assert_int_equal(turn(1, 0, 5), LEADER_HISTORY_STARTED);
     turn(9, leader, 5);
     turn(90, leader, 5);
@@ -58,14 +58,14 @@ static void test_a_loss_counts_from_the_last_heartbeat(void **state)
     (void)state;
     for (int is_linked = 0; is_linked <= 1; is_linked++) {
         begin(1);
-        f.is_linked = is_linked;
+        f.has_link_to_leader = is_linked;
         turn(T, 0, 5);
         assert_int_equal(turn(0, 0, 5), is_linked ? LEADER_HISTORY_SILENT : LEADER_HISTORY_LOST);
         assert_int_equal(newest()->at_ms, EPOCH + 100);
         turn(50, 0, 6);
         assert_int_equal(turn(50, 2, 6), LEADER_HISTORY_ELECTED);
-        assert_int_equal(newest()->gap_ms, T + 100);
-        assert_int_equal(newest()->previous, 1);
+        assert_int_equal(newest()->leaderless_ms, T + 100);
+        assert_int_equal(newest()->previous_leader, 1);
         assert_int_equal(c.count, 4);
     }
 }
@@ -76,10 +76,10 @@ static void test_an_early_election_has_its_cause(void **state)
     (void)state;
     for (int is_voter = 0; is_voter <= 1; is_voter++) {
         begin(1);
-        f.is_gone = true;
+        f.is_leader_down = true;
         turn(21, is_voter ? 0 : 2, 6);
         assert_int_equal(turn(0, 2, 6), LEADER_HISTORY_ELECTED);
-        assert_int_equal(newest()->gap_ms, 21);
+        assert_int_equal(newest()->leaderless_ms, 21);
         assert_int_equal(leader_history_get(&c, c.count - 2)->cause, LEADER_HISTORY_GONE);
     }
 }
@@ -105,12 +105,12 @@ static void test_only_the_offered_election_is_a_hand_over(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         begin(cases[i].from);
-        f.offer = (struct leader_history_offer){.term = cases[i].offered, .to = 2};
-        f.disk = cases[i].disk;
+        f.handover_offer = (struct leader_handover_offer){.term = cases[i].offered, .successor = 2};
+        f.leader_disk = cases[i].disk;
         f.is_stopping = true;
         turn(80, 0, 6);
         assert_int_equal(turn(7, cases[i].leader, cases[i].term), cases[i].cause);
-        assert_int_equal(newest()->gap_ms, cases[i].offered == 5 ? 7 : 87);
+        assert_int_equal(newest()->leaderless_ms, cases[i].offered == 5 ? 7 : 87);
         assert_int_equal(c.count, 3);
     }
 }
@@ -122,13 +122,13 @@ static void test_a_slow_hand_over_and_a_leader_that_leaves(void **state)
         mono_ms wait = LEADER_HISTORY_LEAVE_MS - 1 + late;
 
         begin(1);
-        f.offer = (struct leader_history_offer){.term = 5, .to = 2};
+        f.handover_offer = (struct leader_handover_offer){.term = 5, .successor = 2};
         turn(1, 0, 6);
         assert_int_equal(turn(T, 0, 6), LEADER_HISTORY_ELECTING);
         assert_int_equal(turn(T, 2, 6), LEADER_HISTORY_HANDED);
-        assert_int_equal(leader_history_subject(&c, f.now + wait, 2), late ? 2 : 1);
-        assert_int_equal(leader_history_subject(&c, f.now + wait, 0), 2);
-        f.is_linked = false;
+        assert_int_equal(leader_history_watched_node(&c, f.now + wait, 2), late ? 2 : 1);
+        assert_int_equal(leader_history_watched_node(&c, f.now + wait, 0), 2);
+        f.has_link_to_leader = false;
         assert_int_equal(turn(wait, 2, 6),
                          late ? LEADER_HISTORY_HANDED : LEADER_HISTORY_HANDED_AND_LEFT);
     }
@@ -139,7 +139,7 @@ static void test_a_leader_is_cut_off(void **state)
     (void)state;
     for (int has_voted = 0; has_voted <= 1; has_voted++) {
         begin(SELF);
-        f.has_expired = true;
+        f.has_lease_expired = true;
         assert_int_equal(turn(10, 0, 5), LEADER_HISTORY_EXPIRED);
         f.lacks_quorum = true;
         turn(10, 0, 5);
@@ -154,17 +154,17 @@ static void test_a_pause_does_not_blame_the_leader(void **state)
 {
     (void)state;
     begin(1);
-    f.late_ms = T / 2;
-    turn(T + f.late_ms, 0, 5);
+    f.turn_delay_ms = T / 2;
+    turn(T + f.turn_delay_ms, 0, 5);
     turn(0, 1, 5);
     assert_int_equal(c.count, 2);
     begin(1);
-    f.late_ms = T / 2 + 1;
+    f.turn_delay_ms = T / 2 + 1;
     f.lacks_quorum = true;
-    assert_int_equal(turn(T + f.late_ms, 0, 5), LEADER_HISTORY_PAUSED);
+    assert_int_equal(turn(T + f.turn_delay_ms, 0, 5), LEADER_HISTORY_PAUSED);
     assert_int_equal(newest()->at_ms, EPOCH + 100);
     assert_int_equal(turn(10, 1, 5), LEADER_HISTORY_RESUMED);
-    assert_true(newest()->gap_ms == LEADER_HISTORY_NO_GAP);
+    assert_true(newest()->leaderless_ms == LEADER_HISTORY_NO_GAP);
     f.is_removed = true;
     turn(T, 0, 5);
     assert_int_equal(turn(T, 0, 5), LEADER_HISTORY_REMOVED);
@@ -175,7 +175,7 @@ static void test_restarts(void **state)
 {
     (void)state;
     begin(1);
-    leader_history_stop(&c, f.wall_ms);
+    leader_history_record_stop(&c, f.wall_ms);
     restart();
     f.lacks_quorum = true;
     assert_int_equal(turn(T, 0, 5), LEADER_HISTORY_STARTED);
@@ -184,8 +184,8 @@ static void test_restarts(void **state)
     restart();
     assert_int_equal(turn(T, 0, 5), LEADER_HISTORY_STARTED_UNCLEAN);
     assert_int_equal(turn(1, 2, 6), LEADER_HISTORY_FOUND);
-    assert_int_equal(newest()->previous, 1);
-    assert_true(newest()->gap_ms == LEADER_HISTORY_NO_GAP);
+    assert_int_equal(newest()->previous_leader, 1);
+    assert_true(newest()->leaderless_ms == LEADER_HISTORY_NO_GAP);
 }
 
 static void test_the_newest_changes_are_kept(void **state)
@@ -251,17 +251,17 @@ static void test_the_changes_outlast_wrong_motives(void **state)
 
 static void test_the_newest_names_are_stored(void **state)
 {
-    static struct application_table table = {.count = 2, .columns[0].key.name = "other"};
+    static struct application_table table = {.columns_count = 2, .columns[0].key.name = "other"};
     char *name = memset(table.columns[1].key.name, 'x', APPLICATION_NAME_SIZE - 1);
     struct buf bytes = BUF_INIT;
 
     (void)state;
     begin(1);
     for (raft_term term = 5; term < 300; term++) {
-        f.offer = (struct leader_history_offer){term, 1 + term % 2, HANDOVER_REASON_FAILED,
-                                                leader_history_hash(name)};
-        turn(1, f.offer.to, term + 1);
-        leader_history_find_names(&c, &table);
+        f.handover_offer = (struct leader_handover_offer){
+            term, 1 + term % 2, HANDOVER_REASON_FAILED, leader_history_name_hash(name)};
+        turn(1, f.handover_offer.successor, term + 1);
+        leader_history_resolve_names(&c, &table);
     }
     restart();
     assert_string_equal(newest()->application, name);
@@ -284,7 +284,7 @@ static void test_each_cause_has_words(void **state)
 
         leader_history_put_reason(&change, "", &reason);
         assert_in_range(reason.size, 1, 45);
-        assert_non_null(leader_history_word(&change));
+        assert_non_null(leader_history_cause_word(&change));
         buf_done(&reason);
     }
 }

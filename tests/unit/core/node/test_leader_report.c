@@ -23,8 +23,8 @@ static raft_id third(raft_id a, raft_id b)
  * delivered. */
 static uint32_t questions(struct rig *g, raft_id id, uint64_t *seq)
 {
-    node_begin(g->nodes[id], g->now, 0);
-    struct node_out *out = node_end(g->nodes[id]);
+    node_begin_turn(g->nodes[id], g->now, 0);
+    struct node_out *out = node_end_turn(g->nodes[id]);
     uint32_t count = 0;
 
     for (uint32_t i = 0; i < out->sends_count; i++) {
@@ -47,11 +47,11 @@ static void tell(struct rig *g, raft_id from, raft_id to, uint64_t seq, raft_ter
     struct peer_progress *p = mem_zalloc(sizeof *p);
     struct peer_msg msg = {.type = PEER_PROGRESS, .progress = p};
 
-    *p = (struct peer_progress){.seq = seq, .term = term, .last = 12, .members_count = rows};
+    *p = (struct peer_progress){.seq = seq, .term = term, .last_index = 12, .members_count = rows};
     p->members[0].id = from;
     p->members[0].match = 10;
-    p->members[0].contact_ms = UINT64_MAX;
-    node_message(g->nodes[to], from, &msg);
+    p->members[0].last_reply_ms_ago = UINT64_MAX;
+    node_on_message(g->nodes[to], from, &msg);
 }
 
 static void every_node_shows_what_the_leader_knows(void **state)
@@ -73,13 +73,13 @@ static void every_node_shows_what_the_leader_knows(void **state)
     raft_view_get(node_raft(g.nodes[leader]), &view);
     for (raft_id id = 1; id <= 3; id++) {
         assert_int_equal(rig_answer(&g, 10 + id)->code, 0);
-        assert_int_equal(node_progress_last(g.nodes[id]), view.last);
+        assert_int_equal(node_leader_last_index(g.nodes[id]), view.last_index);
         for (raft_id of = 1; of <= 3; of++) {
             assert_true(node_member_progress(g.nodes[leader], of, &by_leader));
             assert_true(node_member_progress(g.nodes[id], of, &seen));
             assert_int_equal(seen.match, by_leader.match);
-            assert_int_equal(seen.match, view.last);
-            assert_in_range(seen.contact, g.now - 200, g.now);
+            assert_int_equal(seen.match, view.last_index);
+            assert_in_range(seen.last_reply_at, g.now - 200, g.now);
         }
         assert_false(node_member_progress(g.nodes[id], 9, &seen));
     }
@@ -103,8 +103,8 @@ static void a_member_that_never_answered_has_no_numbers(void **state)
     tell(&g, leader, follower, seq, view.term, 1);
     assert_true(node_member_progress(g.nodes[follower], leader, &seen));
     assert_int_equal(seen.match, 10);
-    assert_int_equal(seen.contact, 0);
-    assert_int_equal(node_progress_last(g.nodes[follower]), 12);
+    assert_int_equal(seen.last_reply_at, 0);
+    assert_int_equal(node_leader_last_index(g.nodes[follower]), 12);
     assert_false(node_member_progress(g.nodes[follower], follower, &seen)); /* there is no row */
     rig_done(&g);
 }
@@ -189,7 +189,7 @@ static void without_a_leader_the_answer_comes_at_once(void **state)
     rig_run(&g, 600);
     assert_false(node_member_progress(g.nodes[follower], leader,
                                       &seen)); /* an outdated report is not shown */
-    assert_int_equal(node_progress_last(g.nodes[follower]), 0);
+    assert_int_equal(node_leader_last_index(g.nodes[follower]), 0);
     ask(&g, follower, 3, 500);
     rig_run(&g, 1);
     assert_int_equal(rig_answer(&g, 3)->code, -RD_ENO_LEADER);
@@ -254,7 +254,7 @@ static void a_former_leader_says_that_it_does_not_lead(void **state)
     assert_int_equal(questions(&g, follower, &seq), 1);
     tell(&g, third(leader, follower), follower, seq, view.term,
          1); /* not from the node that was asked */
-    assert_int_not_equal(node_progress_last(g.nodes[follower]), 12);
+    assert_int_not_equal(node_leader_last_index(g.nodes[follower]), 12);
     tell(&g, leader, follower, seq, view.term, 0);
     (void)questions(&g, follower, &seq);
     assert_int_equal(rig_answer(&g, 1)->code, -RD_ENO_LEADER);
@@ -280,9 +280,9 @@ static void only_members_are_answered(void **state)
         }
         struct peer_msg msg = {.type = PEER_PROGRESS_ASK, .progress_ask = {.seq = 7}};
         uint32_t answers = 0;
-        node_begin(g.nodes[leader], g.now, 0);
-        node_message(g.nodes[leader], from, &msg);
-        struct node_out *out = node_end(g.nodes[leader]);
+        node_begin_turn(g.nodes[leader], g.now, 0);
+        node_on_message(g.nodes[leader], from, &msg);
+        struct node_out *out = node_end_turn(g.nodes[leader]);
         for (uint32_t i = 0; i < out->sends_count; i++) {
             if (out->sends[i].msg.type == PEER_PROGRESS) {
                 assert_int_equal(out->sends[i].to, from);
@@ -349,8 +349,8 @@ static void a_stopped_member_is_silent_on_every_node(void **state)
     rig_run(&g, 1000);
     for (raft_id id = 1; id <= 3; id++) {
         struct node_health h = health_of(&g, id);
-        assert_int_equal(h.by, leader);
-        assert_int_equal(h.tally.reachable, 3);
+        assert_int_equal(h.reported_by, leader);
+        assert_int_equal(h.voter_counts.reachable, 3);
         assert_in_range(h.age_ms, 0, 600);
     }
     g.stopped[frozen] = true;
@@ -361,22 +361,22 @@ static void a_stopped_member_is_silent_on_every_node(void **state)
             continue;
         }
         struct node_health h = health_of(&g, id);
-        assert_int_equal(h.by, leader);
-        assert_int_equal(h.tally.reachable, 2);
-        assert_true(row_of(&h, leader).answers && row_of(&h, follower).answers);
-        assert_false(row_of(&h, frozen).answers);
+        assert_int_equal(h.reported_by, leader);
+        assert_int_equal(h.voter_counts.reachable, 2);
+        assert_true(row_of(&h, leader).is_reachable && row_of(&h, follower).is_reachable);
+        assert_false(row_of(&h, frozen).is_reachable);
         assert_in_range(row_of(&h, frozen).silent_ms, g.now - since, g.now - since + 150);
     }
     rig_kill(&g, follower); /* this node has forgotten what it heard itself */
     rig_restart(&g, follower);
     rig_run(&g, 1000);
     struct node_health told = health_of(&g, follower);
-    assert_int_equal(told.by, leader);
+    assert_int_equal(told.reported_by, leader);
     assert_in_range(row_of(&told, frozen).silent_ms, g.now - since, g.now - since + 150);
     g.stopped[frozen] = false;
     rig_run(&g, 600);
     for (raft_id id = 1; id <= 3; id++) {
-        assert_int_equal(health_of(&g, id).tally.reachable, 3);
+        assert_int_equal(health_of(&g, id).voter_counts.reachable, 3);
     }
     rig_done(&g);
 }
@@ -401,13 +401,13 @@ static void a_new_leader_uses_its_earlier_knowledge(void **state)
     assert_code(rig_do(&g, 1, &to_2), 0);
     assert_int_equal(rig_leader(&g), 2);
     struct node_health h = health_of(&g, 2);
-    assert_int_equal(h.by, 2);
-    assert_int_equal(h.tally.reachable, 3);
+    assert_int_equal(h.reported_by, 2);
+    assert_int_equal(h.voter_counts.reachable, 3);
     rig_run(&g, 1200); /* two election timeouts */
     h = health_of(&g, 2);
-    assert_int_equal(h.by, 2);
-    assert_int_equal(h.tally.reachable, 2);
-    assert_false(row_of(&h, 3).answers);
+    assert_int_equal(h.reported_by, 2);
+    assert_int_equal(h.voter_counts.reachable, 2);
+    assert_false(row_of(&h, 3).is_reachable);
     g.drop = NULL;
     rig_done(&g);
 }
@@ -415,7 +415,7 @@ static void a_new_leader_uses_its_earlier_knowledge(void **state)
 static void check_quorum_of_leader(struct rig *g, raft_id id)
 {
     if (rig_view(g, id).state == RAFT_LEADER) {
-        assert_int_equal(health_of(g, id).tally.reachable, 2);
+        assert_int_equal(health_of(g, id).voter_counts.reachable, 2);
     }
 }
 
@@ -452,9 +452,9 @@ static void the_next_leader_knows_how_long_a_member_is_silent(void **state)
     rig_run(&g, 3000);
     raft_id next = leader % 5 + 2 > 5 ? leader % 5 + 2 - 5 : leader % 5 + 2;
     struct node_health h = health_of(&g, next);
-    assert_int_not_equal(h.by, leader);
-    assert_int_not_equal(h.by, 0);
-    assert_int_equal(h.tally.reachable, 3);
+    assert_int_not_equal(h.reported_by, leader);
+    assert_int_not_equal(h.reported_by, 0);
+    assert_int_equal(h.voter_counts.reachable, 3);
     assert_in_range(row_of(&h, frozen).silent_ms, g.now - since, g.now - since + 150);
     assert_in_range(row_of(&h, leader).silent_ms, g.now - second, g.now - second + 150);
     rig_done(&g);
@@ -469,7 +469,7 @@ static void every_node_knows_the_disks(void **state)
     raft_id leader = rig_leader(&g);
     raft_id follower = other_than(leader);
     for (raft_id id = 1; id <= 3; id++) {
-        node_set_disk(g.nodes[id], id == follower ? PEER_DISK_STALLED : PEER_DISK_OK);
+        node_set_disk_state(g.nodes[id], id == follower ? PEER_DISK_STALLED : PEER_DISK_OK);
         g.woken[id] = true;
     }
     rig_run(&g, 1200);
@@ -501,7 +501,7 @@ static void an_answer_to_an_earlier_process_is_not_fresh(void **state)
         tell(&g, 1, 2, earlier, rig_view(&g, 2).term, 1);
         (void)questions(&g, 2, &seq);
         assert_null(rig_answer(&g, token + 1));
-        assert_int_equal(node_progress_last(g.nodes[2]), rig_view(&g, 1).last);
+        assert_int_equal(node_leader_last_index(g.nodes[2]), rig_view(&g, 1).last_index);
         assert_code(rig_wait(&g, token + 1), 0);
     }
     rig_done(&g);

@@ -6,12 +6,12 @@
 static raft_index logged(struct rig *g, raft_id id)
 {
     struct raft_view view = rig_view(g, id);
-    raft_index count = view.last;
+    raft_index count = view.last_index;
 
-    for (raft_index i = view.base + 1; i <= view.last; i++) {
+    for (raft_index i = view.base_index + 1; i <= view.last_index; i++) {
         struct raft_entry e;
 
-        assert_int_equal(raft_entries(g->nodes[id]->raft, i, 1, UINT64_MAX, &e), 1);
+        assert_int_equal(raft_read_entries(g->nodes[id]->raft, i, 1, UINT64_MAX, &e), 1);
         count -= e.type == RAFT_ENTRY_NOOP && e.data && e.data->size > 16 &&
                  (e.data->data[8] & e.data->data[16] & 0x80U);
         blob_unref(e.data);
@@ -26,12 +26,12 @@ static void assert_expires(struct rig *g, raft_id leader, mono_ms start)
 
     assert_true(g->now <= start + TTL_MS);
     rig_run(g, start + TTL_MS - g->now);
-    assert_non_null(state_lease(state_at(g, leader), 1));
+    assert_non_null(state_find_lease(state_at(g, leader), 1));
     assert_int_equal(logged(g, leader), last);
     rig_run(g, 1);
     assert_int_equal(logged(g, leader), last + 1);
     rig_run(g, 20);
-    assert_null(state_lease(state_at(g, leader), 1));
+    assert_null(state_find_lease(state_at(g, leader), 1));
 }
 
 static struct peer_lease item_of(struct rig *g, uint64_t token)
@@ -82,7 +82,7 @@ static void a_lease_expires_with_its_keys(void **state)
     succeeds(g, submit(g, 2, put_of("leased", 1)));
     succeeds(g, submit(g, 2, put_of("other", 0)));
     assert_expires(g, 1, start);
-    assert_int_equal(state_keys(state_at(g, 3)), 1);
+    assert_int_equal(state_key_count(state_at(g, 3)), 1);
     assert_int_equal(item_of(g, renew(g, 2, 1)).ttl_s, 0);
 }
 
@@ -94,8 +94,8 @@ static void an_inherited_lease_is_idle_since_the_change_of_the_leader(void **sta
     grant(g, 1);
     (void)hand_over(g, 2);
     rig_run(g, TTL_MS / 2);
-    assert_in_range(node_lease_idle_ms(g->nodes[3], state_lease(state_at(g, 3), 1)), TTL_MS / 4,
-                    TTL_MS);
+    assert_in_range(node_lease_idle_ms(g->nodes[3], state_find_lease(state_at(g, 3), 1)),
+                    TTL_MS / 4, TTL_MS);
 }
 
 static void a_single_voter_renews_and_revokes(void **state)
@@ -124,15 +124,15 @@ static void a_ttl_is_at_least_four_timeouts(void **state)
     rig_restart(g, 1);
     rig_restart(g, 2);
     rig_run(g, 1000);
-    assert_int_equal(node_lease_ttl_s(g->nodes[1], 0), 1);
-    assert_int_equal(node_lease_ttl_s(g->nodes[1], 2000), 2);
-    assert_int_equal(node_lease_ttl_s(g->nodes[1], 2001), 3);
+    assert_int_equal(node_round_lease_ttl_s(g->nodes[1], 0), 1);
+    assert_int_equal(node_round_lease_ttl_s(g->nodes[1], 2000), 2);
+    assert_int_equal(node_round_lease_ttl_s(g->nodes[1], 2001), 3);
     g->timeout_ms[2] = 1001;
     rig_restart(g, 2);
     rig_run(g, 1000);
-    assert_int_equal(node_lease_ttl_s(g->nodes[2], 3000), 5);
-    assert_int_equal(node_lease_ttl_s(g->nodes[1], 1000), 5); /* by the slowest member */
-    assert_int_equal(node_lease_ttl_s(g->nodes[1], 3000), 3);
+    assert_int_equal(node_round_lease_ttl_s(g->nodes[2], 3000), 5);
+    assert_int_equal(node_round_lease_ttl_s(g->nodes[1], 1000), 5); /* by the slowest member */
+    assert_int_equal(node_round_lease_ttl_s(g->nodes[1], 3000), 3);
 }
 
 static void expiry_spares_an_id_that_was_granted_again(void **state)
@@ -143,7 +143,7 @@ static void expiry_spares_an_id_that_was_granted_again(void **state)
     rig_run(g, TTL_MS);
     submit(g, 1, revocation_of(1));
     raft_index granted = succeeds(g, submit(g, 1, grant_of(1)))->result.index;
-    assert_int_equal(rig_view(g, 1).last, granted + 1); /* the leader's own revocation */
+    assert_int_equal(rig_view(g, 1).last_index, granted + 1); /* the leader's own revocation */
     assert_expires(g, 1, g->now);
 }
 
@@ -155,12 +155,12 @@ static void each_member_renews_without_an_entry(void **state)
 
     assert_code(add_learner(g, 1, 4), 0);
     grant(g, 1);
-    raft_index last = rig_view(g, 1).last;
+    raft_index last = rig_view(g, 1).last_index;
     for (raft_id via = 1; via <= 4; via++) {
         rig_run(g, TTL_MS - 2);
         assert_int_equal(item_of(g, renew(g, via, 1)).remaining_ms, TTL_MS);
     }
-    assert_int_equal(rig_view(g, 1).last, last);
+    assert_int_equal(rig_view(g, 1).last_index, last);
     assert_expires(g, 1, g->now);
 }
 
@@ -239,10 +239,10 @@ static void a_reply_to_an_earlier_process_is_ignored(void **state)
     uint64_t token = renew(g, 2, 1);
     struct peer_msg msg = {.type = PEER_LEASES, .leases = mem_zalloc(peer_leases_size(1))};
 
-    *msg.leases =
-        (struct peer_leases){.process = rig_process(g, 2) - 2, .is_reply = true, .count = 1};
+    *msg.leases = (struct peer_leases){
+        .requester_process = rig_process(g, 2) - 2, .is_reply = true, .count = 1};
     msg.leases->items[0] = (struct peer_lease){.seq = 1, .id = 1, .renews = true, .ttl_s = 2};
-    node_message(g->nodes[2], 1, &msg);
+    node_on_message(g->nodes[2], 1, &msg);
     assert_int_equal(item_of(g, token).ttl_s, 0);
 }
 
@@ -251,7 +251,7 @@ static void a_keepalive_that_waits_for_its_proof_delays_expiry(void **state)
     struct rig *g = cluster(state, 3, 3);
 
     grant(g, 1);
-    raft_index last = rig_view(g, 1).last;
+    raft_index last = rig_view(g, 1).last_index;
     rig_run(g, TTL_MS - 420);
     succeeds(g, submit(g, 1, put_of("k", 1))); /* the last acknowledgements */
     g->drop = drop_acks;
@@ -259,7 +259,7 @@ static void a_keepalive_that_waits_for_its_proof_delays_expiry(void **state)
     uint64_t token = renew(g, 2, 1);
     rig_run(g, 30);
     assert_null(rig_answer(g, token));
-    assert_int_equal(rig_view(g, 1).last, last + 1);
+    assert_int_equal(rig_view(g, 1).last_index, last + 1);
     g->drop = NULL;
     ask_times(g, 1, 1); /* begins another round */
     assert_int_equal(item_of(g, token).remaining_ms, TTL_MS);
@@ -290,7 +290,7 @@ static void a_refused_proof_is_retried(void **state)
                                          .term = rig_view(g, 1).term,
                                          .seq = seq}};
         read.raft.cluster = rig_view(g, 1).cluster;
-        node_message(g->nodes[1], 3, &read);
+        node_on_message(g->nodes[1], 3, &read);
     }
     rig_run(g, 5);
     assert_null(rig_answer(g, token));
@@ -306,7 +306,7 @@ static uint64_t renew_during_revocation(struct rig *g)
     g->drop = drop_all_appends;
     rig_run(g, TTL_MS + 1);
     uint64_t token = renew(g, 2, 1);
-    assert_true(item_of(g, ask_times(g, 2, 1)).is_ending);
+    assert_true(item_of(g, ask_times(g, 2, 1)).is_being_revoked);
     rig_run(g, 250);
     assert_null(rig_answer(g, token));
     g->drop = NULL;
@@ -329,7 +329,7 @@ static void a_keepalive_succeeds_if_the_revocation_is_lost(void **state)
     assert_int_equal(item_of(g, token).remaining_ms, TTL_MS);
     rig_cut(g, 1, false);
     rig_run(g, TTL_MS - 10);
-    assert_non_null(state_lease(state_at(g, 1), 1));
+    assert_non_null(state_find_lease(state_at(g, 1), 1));
 }
 
 /* ---- Interruptions ---- */
@@ -411,13 +411,13 @@ static void a_lease_is_renewed_while_all_disks_are_slow(void **state)
     memset(g->disk_held, false, sizeof g->disk_held);
     assert_int_equal(item_of(g, token).remaining_ms, TTL_MS);
     rig_run(g, 900);
-    assert_non_null(state_lease(state_at(g, 2), 1));
+    assert_non_null(state_find_lease(state_at(g, 2), 1));
 }
 
 static void a_low_disk_allows_revocations_and_refuses_grants(void **state)
 {
     struct rig *g = cluster(state, 1, 1);
-    const struct node_space low = {.low = true, .path = "/d", .log_reserve_bytes = 1 << 20};
+    const struct node_disk_space low = {.low = true, .path = "/d", .log_reserve_bytes = 1 << 20};
     mono_ms start = grant(g, 1);
 
     grant(g, 2);
@@ -434,10 +434,10 @@ static void a_refused_revocation_is_proposed_again(void **state)
     grant(g, 1);
     node_set_log_use(g->nodes[1], 99, 100);
     rig_run(g, 2 * TTL_MS);
-    assert_int_equal(state_leases(state_at(g, 1)), 1);
+    assert_int_equal(state_lease_count(state_at(g, 1)), 1);
     node_set_log_use(g->nodes[1], 0, 0);
     rig_run(g, 101);
-    assert_int_equal(state_leases(state_at(g, 1)), 0);
+    assert_int_equal(state_lease_count(state_at(g, 1)), 0);
 }
 
 static void a_new_leader_times_more_than_8192_leases(void **state)
@@ -457,8 +457,8 @@ static void a_new_leader_times_more_than_8192_leases(void **state)
     assert_int_equal(logged(g, leader), last + 1024);
     rig_run(g, 100);
     assert_int_equal(logged(g, leader), last + 8199);
-    assert_int_equal(state_leases(state_at(g, leader)), 1);
-    assert_non_null(state_lease(state_at(g, leader), 8199));
+    assert_int_equal(state_lease_count(state_at(g, leader)), 1);
+    assert_non_null(state_find_lease(state_at(g, leader), 8199));
 }
 
 /* ---- Leaders that change again and again ---- */
@@ -487,12 +487,12 @@ static void only_a_renewed_lease_outlasts_frequent_hand_overs(void **state)
     mono_ms ends = g->now + TTL_MS + GRACE_MS;
 
     for (raft_id turn = 2; g->now < ends + 500; turn++) {
-        assert_true(g->now > ends || state_lease(state_at(g, 1), 1));
+        assert_true(g->now > ends || state_find_lease(state_at(g, 1), 1));
         rig_run(g, 200);
         assert_int_equal(item_of(g, renew(g, 1, 2)).remaining_ms, TTL_MS);
         hand_over(g, 1 + turn % 3);
     }
-    assert_null(state_lease(state_at(g, 1), 1));
+    assert_null(state_find_lease(state_at(g, 1), 1));
 }
 
 static void a_lease_that_had_not_expired_gets_the_grace(void **state)
@@ -508,12 +508,12 @@ static void a_lease_that_had_not_expired_gets_the_grace(void **state)
 static void only_the_first_renewal_of_a_term_is_logged(void **state)
 {
     struct rig *g = cluster_with_heir(state);
-    raft_index last = rig_view(g, 2).last;
+    raft_index last = rig_view(g, 2).last_index;
 
     for (int i = 0; i < 2; i++) {
         renew(g, 1, 1);
         succeeds(g, renew(g, 1, 2));
-        assert_int_equal(rig_view(g, 2).last, last + 1);
+        assert_int_equal(rig_view(g, 2).last_index, last + 1);
         assert_int_equal(rig_view(g, 2).commit, last + 1);
         rig_run(g, TTL_MS - 100);
     }
@@ -528,11 +528,11 @@ static void a_confirmed_time_holds_under_the_next_leader(void **state)
     raft_index last = logged(g, 2);
 
     rig_run(g, 1500);
-    node_begin(g->nodes[1], g->now, 0);
-    node_confirm_lease(g->nodes[1], 9999, 1, g->now + PATIENCE_MS);
+    node_begin_turn(g->nodes[1], g->now, 0);
+    node_confirm_lease_time(g->nodes[1], 9999, 1, g->now + PATIENCE_MS);
     assert_in_range(item_of(g, 9999).remaining_ms, 1, TTL_MS - 1500);
     assert_int_equal(logged(g, 2), last + 1);
-    assert_int_equal(rig_view(g, 2).commit, rig_view(g, 2).last);
+    assert_int_equal(rig_view(g, 2).commit, rig_view(g, 2).last_index);
     assert_in_range(time_left(g), 1, TTL_MS - 1500); /* it was not renewed */
     hand_over(g, 3);
     assert_in_range(time_left(g), TTL_MS - 10, TTL_MS);
@@ -544,14 +544,14 @@ static void an_entry_has_at_most_8192_renewals(void **state)
 
     repeat_op(g, (struct state_op){.type = STATE_OP_GRANT, .ttl_s = 2}, 8193);
     hand_over(g, 2);
-    raft_index last = rig_view(g, 2).last;
+    raft_index last = rig_view(g, 2).last_index;
     for (uint64_t id = 1; id <= 8193;) {
         struct peer_msg msg = {.type = PEER_LEASES, .leases = mem_zalloc(peer_leases_size(1024))};
 
         for (; id <= 8193 && msg.leases->count < 1024; id++) {
             msg.leases->items[msg.leases->count++] = (struct peer_lease){.id = id, .renews = true};
         }
-        node_message(g->nodes[2], 1, &msg);
+        node_on_message(g->nodes[2], 1, &msg);
     }
     rig_run(g, 20);
     assert_int_equal(rig_view(g, 2).commit, last + 2);
@@ -563,7 +563,7 @@ static void renewals_that_wait_for_an_entry_delay_no_others(void **state)
     uint64_t token = 0;
 
     succeeds(g, renew(g, 1, 2));
-    raft_index last = rig_view(g, 2).last;
+    raft_index last = rig_view(g, 2).last_index;
     g->disk_held[1] = g->disk_held[3] = true;
     for (int i = 0; i < 1100; i++) {
         rig_forget_answers(g);
@@ -571,19 +571,19 @@ static void renewals_that_wait_for_an_entry_delay_no_others(void **state)
         succeeds(g, renew(g, 2, 2));
         assert_null(rig_answer(g, token));
     }
-    assert_int_equal(rig_view(g, 2).last, last + 1);
+    assert_int_equal(rig_view(g, 2).last_index, last + 1);
 }
 
 static void without_space_one_short_entry_serves_all_renewals(void **state)
 {
     struct rig *g = cluster_with_heir(state);
-    raft_index last = rig_view(g, 2).last;
+    raft_index last = rig_view(g, 2).last_index;
 
     node_set_log_use(g->nodes[2], 99, 100);
     rig_run(g, TTL_MS - 100);
     succeeds(g, renew(g, 1, 2));
     succeeds(g, renew(g, 1, 1));
-    assert_int_equal(rig_view(g, 2).last, last + 1);
+    assert_int_equal(rig_view(g, 2).last_index, last + 1);
     hand_over(g, 3);
     assert_in_range(time_left(g), TTL_MS - 10, TTL_MS);
 }
@@ -605,7 +605,7 @@ static void an_old_stopwatch_outlasts_hundreds_of_terms(void **state)
     struct rig *g = cluster_with_heir(state);
     const struct state_op op = {.type = STATE_OP_GRANT, .lease = 3, .ttl_s = 1000};
 
-    succeeds(g, submit(g, 1, state_txn_of(NULL, &op)));
+    succeeds(g, submit(g, 1, state_txn_encode_single(NULL, &op)));
     for (raft_id turn = 2; turn < 602; turn++) {
         hand_over(g, 1 + turn % 3);
         rig_run(g, 100);
@@ -646,7 +646,7 @@ static void with_a_port_all_members_apply_without_delay(void **state)
     grant(g, 3);
     rig_run(g, 2);
     for (raft_id id = 1; id <= 4; id++) {
-        assert_non_null(state_lease(node_state(g->nodes[id]), 3));
+        assert_non_null(state_find_lease(node_state(g->nodes[id]), 3));
     }
 }
 

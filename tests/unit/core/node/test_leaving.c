@@ -9,15 +9,17 @@ static struct peer_change drain_for(struct rig *g, uint32_t ttl_s)
 {
     struct peer_change c = change_of(PEER_CHANGE_REMOVE, 3);
     struct internal_key key;
-    const struct state_op put = leaving_flag_put(3, node_member_store(g->nodes[2], 3), MARK, &key);
+    const struct state_op put =
+        leaving_flag_put_op(3, node_member_store(g->nodes[2], 3), MARK, &key);
 
-    (void)succeeds(
-        g, submit(g, 1,
-                  state_txn_of(NULL, &(struct state_op){
-                                         .type = STATE_OP_GRANT, .lease = MARK, .ttl_s = ttl_s})));
-    (void)succeeds(g, transact(g, 2, state_txn_of(NULL, &put)));
-    c.drained_at = leaving_flag_revision(state_at(g, 2), 3);
-    assert_true(c.drained_at);
+    (void)succeeds(g,
+                   submit(g, 1,
+                          state_txn_encode_single(NULL, &(struct state_op){.type = STATE_OP_GRANT,
+                                                                           .lease = MARK,
+                                                                           .ttl_s = ttl_s})));
+    (void)succeeds(g, transact(g, 2, state_txn_encode_single(NULL, &put)));
+    c.drain_revision = leaving_flag_revision(state_at(g, 2), 3);
+    assert_true(c.drain_revision);
     return c;
 }
 
@@ -55,7 +57,7 @@ static void the_drain_lasts_as_long_as_the_removal(void **state)
     rig_run(g, (mono_ms)2 * TTL_MS);
     g->drop = NULL;
     (void)succeeds(g, TOKEN);
-    run_until(g, !state_lease(state_at(g, 2), MARK));
+    run_until(g, !state_find_lease(state_at(g, 2), MARK));
     assert_code(rig_do(g, 2, &c), 0); /* a removed member needs no drain */
 }
 
@@ -64,7 +66,7 @@ static void a_removal_without_the_condition_keeps_the_drain_too(void **state)
     struct rig *g = cluster(state, 3, 3);
     struct peer_change c = drain(g);
 
-    c.drained_at = 0;
+    c.drain_revision = 0;
     ask_in_vain(g, &c);
 }
 
@@ -100,7 +102,7 @@ static void a_replacement_ends_with_its_drain(void **state)
     struct peer_change c = rig_add(4);
 
     c.replaces = 3;
-    c.drained_at = drain(g).drained_at;
+    c.drain_revision = drain(g).drain_revision;
     ask_in_vain(g, &c);
     undrain(g, 2);
     g->drop = NULL;

@@ -40,15 +40,15 @@ static void a_founder_that_crashed_writes_the_same_entries(void **state)
     struct rig *g = three_founders(state);
 
     g->disk_held[1] = true;
-    run_until(g, rig_view(g, 1).last > 0);
+    run_until(g, rig_view(g, 1).last_index > 0);
     const struct raft_view first = rig_view(g, 1);
     struct node_config config = rig_config(1, 3);
     config.state_bytes_max *= 2;
     config.incarnation++;
     rig_replace(g, 1, &config);
-    assert_int_equal(rig_view(g, 1).last, 0);
-    run_until(g, rig_view(g, 1).last > 0);
-    assert_int_equal(rig_view(g, 1).last_chain, first.last_chain);
+    assert_int_equal(rig_view(g, 1).last_index, 0);
+    run_until(g, rig_view(g, 1).last_index > 0);
+    assert_int_equal(rig_view(g, 1).last_chain_hash, first.last_chain_hash);
 }
 
 /* Each node, at each moment from the first entry on a second disk until after the first commit. */
@@ -91,7 +91,8 @@ static void raising_the_level_takes_one_revision(void **state)
     assert_int_equal(succeeds(g, transact(g, 2, rig_put("k", "v")))->result.revision, 1);
     assert_int_equal(state_level(state_at(g, 2)), 1);
     for (int i = 0; i < 2; i++) {
-        assert_int_equal(succeeds(g, submit(g, 2, state_txn_of(NULL, NULL)))->result.revision, 2);
+        assert_int_equal(
+            succeeds(g, submit(g, 2, state_txn_encode_single(NULL, NULL)))->result.revision, 2);
         assert_int_equal(state_level(state_at(g, 2)), 2);
     }
 }
@@ -112,7 +113,7 @@ static void the_level_rises_with_a_snapshot(void **state)
     struct rig *g = upgraded_cluster(state, 3, 3);
 
     rig_cut(g, 3, true);
-    succeeds(g, submit(g, 1, state_txn_of(NULL, NULL)));
+    succeeds(g, submit(g, 1, state_txn_encode_single(NULL, NULL)));
     trim_log(g);
     rig_run(g, 200);
     assert_int_equal(state_level(state_at(g, 3)), 1);
@@ -130,7 +131,7 @@ static struct blob *long_put(void)
 {
     static const uint8_t key[STATE_SHORT_KEY_MAX + 1];
 
-    return state_txn_of(
+    return state_txn_encode_single(
         NULL, &(struct state_op){.type = STATE_OP_PUT, .key = key, .key_size = sizeof key});
 }
 
@@ -152,9 +153,9 @@ static void a_write_for_short_keys_fails_at_level_3(void **state)
     struct rig *g = *state;
 
     rig_grow(g, 1, 1);
-    succeeds(g, submit(g, 1, state_txn_of(&STATE_KEYS_ARE_SHORT, NULL)));
+    succeeds(g, submit(g, 1, state_txn_encode_single(&STATE_KEYS_ARE_SHORT, NULL)));
     succeeds(g, submit(g, 1, long_put()));
-    assert_code(rig_wait(g, submit(g, 1, state_txn_of(&STATE_KEYS_ARE_SHORT, NULL))),
+    assert_code(rig_wait(g, submit(g, 1, state_txn_encode_single(&STATE_KEYS_ARE_SHORT, NULL))),
                 -RD_ETOO_LARGE);
 }
 

@@ -20,10 +20,10 @@ static struct lock_history h;
 
 static void apply(struct blob *txn)
 {
-    const uint64_t index = state_index(s) + 1;
-    const struct state_command command = {.request = {1, 1, index, index},
+    const uint64_t index = state_applied_index(s) + 1;
+    const struct state_command command = {.request_id = {1, 1, index, index},
                                           .time_ms = index,
-                                          .quota = 1 << 30,
+                                          .quota_bytes = 1 << 30,
                                           .txn = txn->data,
                                           .txn_size = txn->size};
     struct buf entry = BUF_INIT;
@@ -32,7 +32,7 @@ static void apply(struct blob *txn)
     state_command_encode(&command, &entry);
     state_apply(s, index, 1, entry.data, entry.size, &result, NULL, NULL);
     assert_int_equal(result.code, 0);
-    lock_history_applied(&h, s, &command, index);
+    lock_history_on_entry(&h, s, &command, index);
     buf_done(&entry);
     blob_unref(txn);
 }
@@ -41,13 +41,13 @@ static void hold_and_fail(char name, uint32_t status)
 {
     const struct state_op revoke = {.type = STATE_OP_REVOKE, .lease = 1};
     struct instance_facts facts = {.has_ended = true,
-                                   .cause = {.code = CAUSE_EXIT, .value = status}};
+                                   .cause = {.code = CAUSE_EXIT, .status_or_timeout = status}};
     struct lock_queue_entry c;
 
     lock_queue_init(&c, &name, 1, revoke.lease);
     c.member = 1;
-    apply(lock_queue_enter(&c, "v", 1, 10));
-    memset(facts.cause.output, 'x', sizeof facts.cause.output - 1);
+    apply(lock_queue_enter_txn(&c, "v", 1, 10));
+    memset(facts.cause.last_output_line, 'x', sizeof facts.cause.last_output_line - 1);
     apply(lock_end_txn_with_facts(&revoke, LOCK_END_DIED, &facts));
 }
 

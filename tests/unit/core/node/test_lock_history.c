@@ -59,16 +59,16 @@ static int teardown(void **state)
 static int apply(struct blob *txn, bool by_leader)
 {
     struct state_command command = {
-        .time_ms = now, .quota = 1 << 30, .txn = txn->data, .txn_size = txn->size};
+        .time_ms = now, .quota_bytes = 1 << 30, .txn = txn->data, .txn_size = txn->size};
     struct buf entry = BUF_INIT;
     struct state_result result;
 
     requests++;
-    command.request = (struct request_id){!by_leader, 1, requests, requests};
+    command.request_id = (struct request_id){!by_leader, 1, requests, requests};
     state_command_encode(&command, &entry);
-    state_apply(s, state_index(s) + 1, term, entry.data, entry.size, &result, NULL, NULL);
+    state_apply(s, state_applied_index(s) + 1, term, entry.data, entry.size, &result, NULL, NULL);
     if (is_seen) {
-        lock_history_applied(&h, s, &command, is_new ? now + 1 : 0);
+        lock_history_on_entry(&h, s, &command, is_new ? now + 1 : 0);
     }
     buf_done(&entry);
     blob_unref(txn);
@@ -82,16 +82,16 @@ static void enter(const char *name, uint64_t lease)
 
     lock_queue_init(&c, name, strlen(name), lease);
     c.member = (raft_id)(lease % 10);
-    c.yields = yields;
-    assert_int_equal(apply(lock_queue_enter(&c, "v", 1, state_lease(s, lease) ? 0 : TTL_S), false),
-                     0);
+    c.yields_when_asked = yields;
+    assert_int_equal(
+        apply(lock_queue_enter_txn(&c, "v", 1, state_find_lease(s, lease) ? 0 : TTL_S), false), 0);
 }
 
 static void leave(uint64_t lease, enum lock_end end)
 {
     const struct state_op revoke = {.type = STATE_OP_REVOKE, .lease = lease};
 
-    assert_int_equal(apply(lock_end_txn(&revoke, end), end == LOCK_END_EXPIRED), 0);
+    assert_int_equal(apply(lock_end_revoke_txn(&revoke, end), end == LOCK_END_EXPIRED), 0);
 }
 
 static void mark(uint64_t lease, enum candidate_flag which)
@@ -99,7 +99,7 @@ static void mark(uint64_t lease, enum candidate_flag which)
     struct internal_key memory;
     const struct state_op put = candidate_flag_op(STATE_OP_PUT, which, lease, &memory);
 
-    assert_int_equal(apply(state_txn_of(NULL, &put), false), 0);
+    assert_int_equal(apply(state_txn_encode_single(NULL, &put), false), 0);
 }
 
 static void run_for(const char *name, uint64_t ms, enum lock_end end)
@@ -135,9 +135,9 @@ static const char *changes(const char *name)
 
         buf_printf(&text, "%s%d %c %s", i ? ", " : "", (int)c->at_ms,
                    c->fence ? (char)('0' + c->member) : '-', lock_analysis_cause_word(c));
-        uint64_t most = lock_analysis_gap_max(log, c, &leaders);
+        uint64_t most = lock_analysis_max_downtime(log, c, &leaders);
         if (most != LOCK_HISTORY_NO_GAP) {
-            buf_printf(&text, " %d+%d", (int)c->gap_ms, (int)(most - c->gap_ms));
+            buf_printf(&text, " %d+%d", (int)c->free_before_ms, (int)(most - c->free_before_ms));
         }
     }
     return buf_str(&text);
@@ -184,8 +184,8 @@ static void test_each_cause_and_gap(void **state)
                         "0 1 acquired, 10 2 released 0+0, 20 3 died 0+0, 30 4 check_failed 0+0, "
                         "40 5 moved 0+0, 50 6 evicted 0+10000, 60 7 died 0+0, 20070 - expired, "
                         "20095 8 acquired 25+10000");
-    assert_int_equal(record("m")->log->holders, 8);
-    assert_int_equal(record("m")->log->failures, 4);
+    assert_int_equal(record("m")->log->holder_count, 8);
+    assert_int_equal(record("m")->log->failure_count, 4);
     text.size = 0;
     lock_analysis_put_reason(&record("m")->log->changes[2], "", &text);
     lock_analysis_put_reason(&record("m")->log->changes[4], "web", &text);
@@ -325,7 +325,7 @@ static void test_only_a_new_holder_is_a_change(void **state)
     enter("m/inner", 1);
     leave(2, LOCK_END_DIED);
     assert_string_equal(changes("m"), "0 1 acquired");
-    assert_int_equal(apply(state_txn_of(NULL, &detach), false), 0);
+    assert_int_equal(apply(state_txn_encode_single(NULL, &detach), false), 0);
     assert_string_equal(changes("m"), "0 1 acquired, 10 - released");
     assert_string_equal(changes("m/inner"), "10 1 acquired");
 }
@@ -338,7 +338,7 @@ static void test_timeouts_of_a_provider_count_in_a_row(void **state)
     run_for("m", 0, LOCK_END_ATTACH_TIMEOUT);
     enter("m", 2);
     assert_int_equal(lock_analysis_attach_timeouts(record("m")), 2);
-    assert_int_equal(record("m")->log->failures, 2);
+    assert_int_equal(record("m")->log->failure_count, 2);
     leave(2, LOCK_END_STOPPED);
     assert_int_equal(lock_analysis_attach_timeouts(record("m")), 0);
 }
@@ -451,16 +451,16 @@ static void test_many_locks_do_not_push_out_a_service(void **state)
         enter(numbered(i), 1);
     }
     assert_null(record("job-99999")->log);
-    assert_int_equal(record("job-99999")->since_ms, now - 1);
+    assert_int_equal(record("job-99999")->changed_at_ms, now - 1);
     assert_int_equal(record("flaps")->log->count, LOCK_HISTORY_CHANGES);
-    assert_true(record("flaps")->log->is_cut);
+    assert_true(record("flaps")->log->is_truncated);
     now += DAY / 2;
     enter("late", 3);
     enter("late", 4);
     assert_non_null(record("late")->log);
     assert_string_equal(changes("alone"), "0 2 acquired");
     assert_true(is_abandoned("gone"));
-    assert_int_equal(h.count, LOCK_HISTORY_NAMES);
+    assert_int_equal(h.log_count, LOCK_HISTORY_NAMES);
 }
 
 static void test_new_locks_do_not_push_out_one_that_flaps(void **state)
@@ -497,8 +497,8 @@ static void test_a_lock_in_trouble_wins_a_place(void **state)
     }
     assert_true(record("a") && record("b"));
     uint32_t held = 0;
-    for (uint32_t i = 0; i < h.count; i++) {
-        held += h.logged[i]->fence != 0;
+    for (uint32_t i = 0; i < h.log_count; i++) {
+        held += h.records_with_log[i]->fence != 0;
     }
     assert_int_equal(held, LOCK_HISTORY_NAMES - LOCK_HISTORY_LATEST - 2);
 }
@@ -531,7 +531,7 @@ static void test_entries_that_are_applied_again_count_once(void **state)
     enter("m", 3); /* after the file was written */
     assert_string_equal(changes("m"),
                         "10 1 acquired, 20 2 died 0+0, 30 - died, 45 3 acquired 15+0");
-    assert_int_equal(record("m")->log->holders + record("m")->log->unlogged, 0);
+    assert_int_equal(record("m")->log->holder_count + record("m")->log->unreported_changes, 0);
     buf_done(&file);
 }
 
@@ -560,8 +560,8 @@ static void forget(const char *name)
     struct state_txn txn;
 
     state_txn_init(&txn);
-    forgotten_put(s, cursor_over(name, strlen(name)), &memory, &txn);
-    assert_int_equal(apply(state_txn_blob(&txn), false), 0);
+    forgotten_add_to_txn(s, cursor_over(name, strlen(name)), &memory, &txn);
+    assert_int_equal(apply(state_txn_to_blob(&txn), false), 0);
     buf_done(&memory);
 }
 
@@ -589,7 +589,7 @@ static void test_a_lock_is_forgotten_by_a_snapshot(void **state)
     forget("free");
     forget("held");
     lock_history_catch_up(&h, s, now);
-    assert_int_equal(h.count, 0);
+    assert_int_equal(h.log_count, 0);
 }
 
 static void test_forgotten_locks_are_bounded(void **state)
@@ -601,8 +601,8 @@ static void test_forgotten_locks_are_bounded(void **state)
     for (unsigned i = 0; i < FORGOTTEN_MAX - 1; i++) {
         forget(numbered(i));
     }
-    assert_int_equal(forgotten_at(s, cursor_over("second", 6)), 0);
-    assert_int_not_equal(forgotten_at(s, cursor_over("first", 5)), 0);
+    assert_int_equal(forgotten_lock_revision(s, cursor_over("second", 6)), 0);
+    assert_int_not_equal(forgotten_lock_revision(s, cursor_over("first", 5)), 0);
 }
 
 static void test_a_snapshot_gives_only_bounds(void **state)
@@ -645,7 +645,7 @@ static void test_many_locks_are_found_in_steps(void **state)
     enter("z", 2);
     lock_history_catch_up(&h, s, 30);
     assert_string_equal(changes("z"), "20 1 unseen");
-    assert_int_equal(record("y")->since_ms, 30);
+    assert_int_equal(record("y")->changed_at_ms, 30);
 }
 
 static void test_the_file_is_bounded_and_checked(void **state)
@@ -671,7 +671,7 @@ static void test_the_file_is_bounded_and_checked(void **state)
     lock_history_encode(&h, &cluster, &file);
     assert_true(file.size <= LOCK_HISTORY_FILE_MAX);
     restart_with(&file);
-    assert_true(record("job-0")->log->is_cut);
+    assert_true(record("job-0")->log->is_truncated);
     assert_string_equal(changes("m"), "10 1 acquired, 20 2 died 0+0, 30 - died");
     buf_done(&file);
 }
@@ -701,43 +701,43 @@ static void count_line(void *arg, const struct lock_record *r, const struct lock
 
 static void test_a_flapping_lock_ends_with_its_last_change(void **state)
 {
-    struct lock_news news = {0};
+    struct lock_change_logger news = {0};
     struct told t = {.name = "flaps"};
 
     (void)state;
     for (int i = 0; i < 500; i++) {
         run_for("flaps", 1, LOCK_END_DIED);
-        lock_news_log(&news, &h, now, count_line, &t);
+        lock_news_log_changes(&news, &h, now, count_line, &t);
     }
     run_for("other", 1, LOCK_END_DIED);
-    lock_news_log(&news, &h, now, count_line, &t);
+    lock_news_log_changes(&news, &h, now, count_line, &t);
     assert_int_equal(t.lines, LOCK_NEWS_BURST);
     assert_int_equal(t.all_lines, LOCK_NEWS_BURST + 2);
-    lock_news_log(&news, &h, lock_news_due(&news, &h), count_line, &t);
+    lock_news_log_changes(&news, &h, lock_news_deadline(&news, &h), count_line, &t);
     assert_int_equal(t.changes, 1000);
     assert_int_equal(t.last_ms, 500);
-    assert_true(lock_news_due(&news, &h) == UINT64_MAX);
+    assert_true(lock_news_deadline(&news, &h) == UINT64_MAX);
 }
 
 static void test_busy_scripts_do_not_hide_a_service(void **state)
 {
-    struct lock_news news = {0};
+    struct lock_change_logger news = {0};
     struct told t = {.name = "m"};
     uint64_t left_out = 0;
 
     (void)state;
     for (unsigned i = 0; i < 2000; i++) {
         run_for(numbered(i), 0, LOCK_END_RELEASED);
-        lock_news_log(&news, &h, now, count_line, &t);
+        lock_news_log_changes(&news, &h, now, count_line, &t);
     }
     assert_int_equal(t.all_lines, LOCK_NEWS_ALL_BURST);
     three_changes();
-    lock_news_log(&news, &h, now, count_line, &t);
+    lock_news_log_changes(&news, &h, now, count_line, &t);
     assert_int_equal(t.lines, 3);
-    while (lock_news_due(&news, &h) != UINT64_MAX) {
-        now = mono_later(lock_news_due(&news, &h), now);
-        lock_news_log(&news, &h, now, count_line, &t);
-        left_out += lock_news_left_out(&news, &h, now);
+    while (lock_news_deadline(&news, &h) != UINT64_MAX) {
+        now = mono_later(lock_news_deadline(&news, &h), now);
+        lock_news_log_changes(&news, &h, now, count_line, &t);
+        left_out += lock_news_take_skip_count(&news, &h, now);
     }
     assert_int_equal(t.all_changes + left_out, 2 * 2000 + 3);
 }

@@ -25,19 +25,20 @@ static struct lock_queue_entry enter(struct rig *g, const char *name, uint64_t l
 {
     struct lock_queue_entry c = contest_of(name, lease);
 
-    lock_queue_entered(
-        &c, succeeds(g, transact(g, 1, lock_queue_enter(&c, value, strlen(value), 0)))->results);
+    lock_queue_store_fence(
+        &c,
+        succeeds(g, transact(g, 1, lock_queue_enter_txn(&c, value, strlen(value), 0)))->op_results);
     return c;
 }
 
 static int look(const struct rig *g, struct lock_queue_entry *c)
 {
-    return lock_queue_check(c, state_at(g, 1));
+    return lock_queue_check_position(c, state_at(g, 1));
 }
 
 static int leave(struct rig *g, const struct lock_queue_entry *c)
 {
-    return rig_wait(g, transact(g, 1, lock_queue_leave(c)))->code;
+    return rig_wait(g, transact(g, 1, lock_queue_undo_enter_txn(c)))->code;
 }
 
 static void assert_holder(const struct rig *g, uint64_t revision, const char *value)
@@ -59,15 +60,16 @@ static void contestants_win_in_order(void **state)
 
     assert_int_equal(look(g, &a), LOCK_QUEUE_HOLDS);
     assert_int_equal(look(g, &c), LOCK_QUEUE_WAITS);
-    assert_int_equal(c.ahead.fence, b.own.fence);
+    assert_int_equal(c.key_ahead.fence, b.own_key.fence);
     assert_int_equal(leave(g, &b), 0);
     assert_int_equal(look(g, &c), LOCK_QUEUE_WAITS);
     succeeds(g, transact(g, 1, revocation_of(3)));
     assert_int_equal(look(g, &b), -RD_ENO_LEASE);
     assert_int_equal(look(g, &c), LOCK_QUEUE_HOLDS);
     assert_holder(g, 0, "c");
-    assert_holder(g, c.own.fence, "a");
-    assert_int_equal(lock_queue_holder(&c, state_at(g, 1), a.own.fence - 1, &kv), -RD_ENOT_FOUND);
+    assert_holder(g, c.own_key.fence, "a");
+    assert_int_equal(lock_queue_holder(&c, state_at(g, 1), a.own_key.fence - 1, &kv),
+                     -RD_ENOT_FOUND);
 }
 
 static void names_are_independent(void **state)
@@ -88,9 +90,10 @@ static void the_longest_name_fits_with_a_new_lease(void **state)
     struct lock_queue_entry c;
 
     lock_queue_init(&c, name, sizeof name, STATE_LEASE_ID_MAX);
-    assert_string_equal((const char *)c.own.bytes + sizeof name, "/7fffffffffffffff");
-    assert_code(rig_wait(g, transact(g, 1, lock_queue_enter(&c, NULL, 0, 0))), -RD_ENO_LEASE);
-    lock_queue_entered(&c, succeeds(g, transact(g, 1, lock_queue_enter(&c, NULL, 0, 2)))->results);
+    assert_string_equal((const char *)c.own_key.bytes + sizeof name, "/7fffffffffffffff");
+    assert_code(rig_wait(g, transact(g, 1, lock_queue_enter_txn(&c, NULL, 0, 0))), -RD_ENO_LEASE);
+    lock_queue_store_fence(
+        &c, succeeds(g, transact(g, 1, lock_queue_enter_txn(&c, NULL, 0, 2)))->op_results);
     assert_int_equal(look(g, &c), LOCK_QUEUE_HOLDS);
     run_until(g, look(g, &c) == -RD_ENO_LEASE);
 }
@@ -102,7 +105,7 @@ static void a_second_attempt_keeps_the_place_and_the_key(void **state)
 
     enter(g, "m", 2, "other");
     struct lock_queue_entry second = enter(g, "m", 1, "new");
-    assert_int_equal(second.own.fence, first.own.fence);
+    assert_int_equal(second.own_key.fence, first.own_key.fence);
     assert_int_equal(leave(g, &first), -RD_ECONFLICT);
     assert_int_equal(look(g, &second), LOCK_QUEUE_HOLDS);
     assert_holder(g, 0, "new");
@@ -114,11 +117,11 @@ static void an_overtaken_attempt_spares_the_key_of_the_winner(void **state)
     struct lock_queue_entry first = contest_of("m", 1);
 
     rig_cut(g, 3, true);
-    uint64_t token = transact(g, 3, lock_queue_enter(&first, NULL, 0, 0));
+    uint64_t token = transact(g, 3, lock_queue_enter_txn(&first, NULL, 0, 0));
     struct lock_queue_entry second = enter(g, "m", 1, "");
     assert_int_equal(look(g, &second), LOCK_QUEUE_HOLDS);
     rig_cut(g, 3, false);
-    lock_queue_entered(&first, succeeds(g, token)->results);
+    lock_queue_store_fence(&first, succeeds(g, token)->op_results);
     assert_int_equal(leave(g, &first), -RD_ECONFLICT);
     assert_int_equal(look(g, &second), LOCK_QUEUE_HOLDS);
 }
@@ -145,7 +148,7 @@ static void keys_of_one_transaction_have_one_holder(void **state)
         .ops = {{.type = STATE_OP_PUT, .key = (const uint8_t *)"m/2", .key_size = 3},
                 {.type = STATE_OP_PUT, .key = (const uint8_t *)"m/1", .key_size = 3}}};
 
-    succeeds(g, transact(g, 1, state_txn_blob(&both)));
+    succeeds(g, transact(g, 1, state_txn_to_blob(&both)));
     struct lock_queue_entry b = enter(g, "m", 2, "b"), a = enter(g, "m", 1, "a");
     assert_int_equal(look(g, &a), LOCK_QUEUE_HOLDS);
     assert_int_equal(look(g, &b), LOCK_QUEUE_WAITS);
@@ -162,7 +165,7 @@ static void a_key_of_revision_1_wins(void **state)
     grant(g, 1);
     struct lock_queue_entry c = enter(g, "m", 1, "");
     enter(g, "m/later", 1, "");
-    assert_int_equal(c.own.fence, 1);
+    assert_int_equal(c.own_key.fence, 1);
     assert_int_equal(look(g, &c), LOCK_QUEUE_HOLDS);
 }
 
@@ -183,7 +186,7 @@ static void a_partly_revoked_lease_does_not_win(void **state)
     repeat_op(g, (struct state_op){.type = STATE_OP_PUT, .lease = 1}, STATE_DELETES_MAX);
     struct lock_queue_entry c = enter(g, "m", 1, "");
     transact(g, 1, revocation_of(1));
-    run_until(g, state_keys(state_at(g, 1)) == 1);
+    run_until(g, state_key_count(state_at(g, 1)) == 1);
     assert_true(state_get(state_at(g, 1), "m/1", 3, &kv));
     assert_int_equal(look(g, &c), -RD_ENO_LEASE);
 }
@@ -220,7 +223,7 @@ static void a_put_can_end_the_wait_for_a_lock(void **state)
 
     enter(g, "m", 1, "");
     struct lock_queue_entry c = enter(g, "m", 2, "");
-    c.only_candidates = true;
+    c.counts_only_candidates = true;
     struct watch *w = lock_queue_watch(&c, state_at(g, 1), 1);
     assert_int_equal(look(g, &c), LOCK_QUEUE_WAITS);
     succeeds(g, transact(g, 1, put_of("m/1", 0)));
@@ -233,7 +236,7 @@ static void only_contestants_of_its_name_wake_a_lock(void **state)
     struct rig *g = begin(state);
     struct lock_queue_entry observer = contest_of("m", 0), c = enter(g, "m", 1, "");
 
-    observer.only_candidates = c.only_candidates = true;
+    observer.counts_only_candidates = c.counts_only_candidates = true;
     struct watch *all = lock_queue_watch(&observer, state_at(g, 1), 1);
     struct watch *leaving = lock_queue_watch(&c, state_at(g, 1), 2);
     succeeds(g, transact(g, 1, put_of("m/data", 3)));
@@ -256,10 +259,10 @@ static void an_election_waits_for_every_older_key(void **state)
     succeeds(g, transact(g, 1, put_of("m/data", 3)));
     struct lock_queue_entry first = enter(g, "m", 1, ""), lock = contest_of("l", 0);
     assert_int_equal(look(g, &first), LOCK_QUEUE_WAITS);
-    assert_true(state_examined(state_at(g, 1)) <= 1);
+    assert_true(state_examined_key_count(state_at(g, 1)) <= 1);
     succeeds(g, transact(g, 1, revocation_of(3)));
     assert_int_equal(look(g, &first), LOCK_QUEUE_HOLDS);
-    lock.only_candidates = true;
+    lock.counts_only_candidates = true;
     assert_int_equal(lock_queue_holder(&lock, state_at(g, 1), 0, &kv), -RD_ENOT_FOUND);
 }
 

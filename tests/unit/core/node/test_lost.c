@@ -25,9 +25,9 @@ static void recover(struct rig *g)
                          entry.index);
     }
     entry.data = membership_encode(&m);
-    entry.chain = raft_chain_after(last.chain, &entry);
+    entry.chain_hash = raft_next_chain_hash(last.chain_hash, &entry);
     disk_write(disk, &(struct raft_save){.cluster = disk->cluster,
-                                         .hard_set = true,
+                                         .has_new_hard_state = true,
                                          .term = entry.term,
                                          .entries = &entry,
                                          .entries_count = 1});
@@ -73,8 +73,8 @@ static uint32_t lost_count(const struct rig *g)
 {
     raft_id ids[RAFT_MEMBERS_MAX];
 
-    const uint32_t count = node_lost_members(g->nodes[4], ids);
-    assert_int_equal(node_lost_members(g->nodes[5], ids), count);
+    const uint32_t count = node_running_lost_members(g->nodes[4], ids);
+    assert_int_equal(node_running_lost_members(g->nodes[5], ids), count);
     return count;
 }
 
@@ -133,8 +133,8 @@ static bool refused_by_node_4(raft_id from, const char *address)
     return (from != 4 && to != 4) || from == 5 || to == 5;
 }
 
-/* Node 5 has not learned of the recovery, and has links to both sides. As their leader, it would join
- * two logs that differ. */
+/* Node 5 has not learned of the recovery, and has links to both sides. As their leader, it would
+ * join two logs that differ. */
 static void the_old_leader_does_not_hand_over_to_a_member_of_both_sides(void **state)
 {
     (void)state;
@@ -147,7 +147,7 @@ static void the_old_leader_does_not_hand_over_to_a_member_of_both_sides(void **s
         rig_close_link(&g, 4, id);
     }
     for (int dial = 0; dial < 30; dial++) {
-        node_refused(
+        node_on_peer_refusal(
             g.nodes[1], 4,
             &(struct peer_refusal){.code = -RD_EREMOVED, .cluster = rig_view(&g, 1).cluster});
         rig_run(&g, PEER_DIAL_MS);
@@ -182,9 +182,10 @@ static void without_a_leader_they_are_listed_while_they_run(void **state)
 
 static void call_once(struct rig *g, uint64_t process)
 {
-    node_refused(g->nodes[4], 1,
-                 &(struct peer_refusal){
-                     .code = -RD_EREMOVED, .is_lost = true, .caller = {true, true, process}});
+    node_on_peer_refusal(g->nodes[4], 1,
+                         &(struct peer_refusal){.code = -RD_EREMOVED,
+                                                .removed_by_recovery = true,
+                                                .removed_dialer = {true, true, process}});
 }
 
 static void one_call_for_each_start_shows_no_leader(void **state)

@@ -42,7 +42,7 @@ static struct node_links links_at(const struct rig *g, raft_id id)
 static void assert_all_tolerate(const struct rig *g, uint32_t failures)
 {
     for (raft_id id = 1; id <= g->count; id++) {
-        assert_int_equal(links_at(g, id).tolerates, failures);
+        assert_int_equal(links_at(g, id).failures_tolerated, failures);
     }
 }
 
@@ -52,17 +52,17 @@ static void all_members_know_the_link_that_is_missing(void **state)
 
     block(g, 2, 3);
     rig_run(g, 5);
-    assert_true(links_at(g, 1).is_unsettled);
+    assert_true(links_at(g, 1).may_tolerate_fewer);
     rig_run(g, LASTING_MS - 100);
     assert_all_tolerate(g, 1);
     rig_run(g, SLACK_MS);
     assert_all_tolerate(g, 0);
     const struct node_links links = links_at(g, 3);
-    assert_true(mesh_lacks_link(&links.mesh, MESH_LASTING, 2, 3) && !links.is_unsettled);
+    assert_true(mesh_lacks_link(&links.mesh, MESH_LASTING, 2, 3) && !links.may_tolerate_fewer);
     assert_false(mesh_lacks_link(&links.mesh, MESH_NOW, 3, 2));
     is_blocked[2][3] = false;
     rig_run(g, 60);
-    assert_int_equal(links_at(g, 1).tolerates, 1);
+    assert_int_equal(links_at(g, 1).failures_tolerated, 1);
 }
 
 static void short_losses_do_not_add_up(void **state)
@@ -75,7 +75,7 @@ static void short_losses_do_not_add_up(void **state)
         }
         is_blocked[2][3] &= ms % 1000 < 800;
         rig_step(g);
-        assert_int_equal(links_at(g, 1).tolerates, 1);
+        assert_int_equal(links_at(g, 1).failures_tolerated, 1);
     }
 }
 
@@ -91,7 +91,7 @@ static void the_time_in_which_a_member_was_down_does_not_count(void **state)
     rig_restart(g, 3);
     rig_run(g, LASTING_MS / 2);
     links = links_at(g, 1);
-    assert_true(mesh_lacks_link(&links.mesh, MESH_NOW, 2, 3) && links.tolerates == 2);
+    assert_true(mesh_lacks_link(&links.mesh, MESH_NOW, 2, 3) && links.failures_tolerated == 2);
 }
 
 /* Node 2 reaches a majority, but each of the others may have a longer log. */
@@ -121,8 +121,8 @@ static void the_successor_has_the_most_links(void **state)
         rig_do(g, 1, &(struct peer_change){.kind = PEER_CHANGE_TRANSFER, .id = 2});
     assert_code(a, -RD_EWOULD_LOSE_QUORUM);
     assert_says(a, "n2 cannot reach n3");
-    assert_int_equal(rig_do(g, 1, &(struct peer_change){.kind = PEER_CHANGE_TRANSFER})->change->to,
-                     5);
+    assert_int_equal(
+        rig_do(g, 1, &(struct peer_change){.kind = PEER_CHANGE_TRANSFER})->change_reply->to, 5);
 }
 
 /* Each follower lacks one link. That of node 4 leads to a voter that stores nothing. */
@@ -132,12 +132,12 @@ static void a_link_to_a_stalled_voter_is_worth_less(void **state)
 
     block(g, 2, 3);
     block(g, 4, 5);
-    node_set_disk(g->nodes[5], PEER_DISK_STALLED);
+    node_set_disk_state(g->nodes[5], PEER_DISK_STALLED);
     node_set_disk_stalled(g->nodes[5], true);
     g->woken[5] = true;
     rig_run(g, LASTING_MS + SLACK_MS);
-    assert_int_equal(rig_do(g, 1, &(struct peer_change){.kind = PEER_CHANGE_TRANSFER})->change->to,
-                     4);
+    assert_int_equal(
+        rig_do(g, 1, &(struct peer_change){.kind = PEER_CHANGE_TRANSFER})->change_reply->to, 4);
 }
 
 static void a_new_leader_knows_the_links_at_once(void **state)
@@ -148,7 +148,7 @@ static void a_new_leader_knows_the_links_at_once(void **state)
     rig_run(g, LASTING_MS + SLACK_MS);
     assert_code(rig_do(g, 1, &(struct peer_change){.kind = PEER_CHANGE_TRANSFER, .id = 2}), 0);
     for (uint32_t ms = 0; ms < LASTING_MS; ms++, rig_step(g)) {
-        assert_true(links_at(g, 2).tolerates <= 1);
+        assert_true(links_at(g, 2).failures_tolerated <= 1);
     }
 }
 
@@ -174,7 +174,7 @@ static void a_new_voter_must_not_weaken_the_cluster(void **state)
     assert_code(a, -RD_ENOT_CAUGHT_UP);
     assert_says(a, "n4 was added; n2 cannot reach n4");
     assert_code(promote(g, 1, 4, false), -RD_EWOULD_LOSE_QUORUM);
-    assert_int_equal(links_at(g, 1).tolerates, 1);
+    assert_int_equal(links_at(g, 1).failures_tolerated, 1);
     is_blocked[2][4] = false;
     rig_run(g, SLACK_MS);
     assert_int_equal(rig_member(g, 1, 4)->role, RAFT_VOTER);
@@ -233,16 +233,16 @@ static void a_follower_agrees_with_a_new_leader_on_who_answers(void **state)
     struct rig *g = meshed(state, 3, 3);
     struct node_health health;
 
-    node_set_disk(g->nodes[3], PEER_DISK_OK);
+    node_set_disk_state(g->nodes[3], PEER_DISK_OK);
     g->woken[3] = true;
     rig_run(g, SLACK_MS);
     g->drop = drop_answers_of_3;
     assert_code(rig_do(g, 1, &(struct peer_change){.kind = PEER_CHANGE_TRANSFER, .id = 2}), 0);
     rig_run(g, 10);
     node_health_get(g->nodes[2], g->now, &health);
-    assert_int_equal(health.tally.reachable, 3);
+    assert_int_equal(health.voter_counts.reachable, 3);
     node_health_get(g->nodes[1], g->now, &health);
-    assert_true(health.by == 2 && health.tally.reachable == 3);
+    assert_true(health.reported_by == 2 && health.voter_counts.reachable == 3);
 }
 
 /* ---- Members that a leader does not reach ---- */
@@ -276,8 +276,8 @@ static void the_successor_reaches_the_learners(void **state)
     assert_code(rig_do(g, 1, &change), 0);
     block(g, 4, 2);
     rig_run(g, LASTING_MS + SLACK_MS);
-    assert_int_equal(rig_do(g, 1, &(struct peer_change){.kind = PEER_CHANGE_TRANSFER})->change->to,
-                     3);
+    assert_int_equal(
+        rig_do(g, 1, &(struct peer_change){.kind = PEER_CHANGE_TRANSFER})->change_reply->to, 3);
     transfer(g, 3, 2);
     rig_run(g, LASTING_MS + SLACK_MS);
     assert_int_equal(rig_view(g, 4).leader, 1);
@@ -344,8 +344,8 @@ static void a_leader_does_not_give_way_to_a_low_disk(void **state)
 {
     struct rig *g = meshed(state, 3, 3);
 
-    node_begin(g->nodes[2], g->now, 0);
-    node_set_space(g->nodes[2], &(struct node_space){.low = true, .path = "/data/log"});
+    node_begin_turn(g->nodes[2], g->now, 0);
+    node_set_space(g->nodes[2], &(struct node_disk_space){.low = true, .path = "/data/log"});
     rig_run(g, 1);
     cut(g, 1, 3);
     assert_stays(g, 1);

@@ -146,9 +146,9 @@ static void an_old_name_does_not_come_back(void **state)
     rig_run(&g, 2000);
     assert_name(&g, 1, 2, "new");
     assert_name(&g, 3, 2, "new");
-    uint64_t edits = node_names_edits(g.nodes[1]) + node_names_edits(g.nodes[3]);
+    uint64_t edits = node_names_edit_count(g.nodes[1]) + node_names_edit_count(g.nodes[3]);
     rig_run(&g, 5000);
-    assert_int_equal(node_names_edits(g.nodes[1]) + node_names_edits(g.nodes[3]), edits);
+    assert_int_equal(node_names_edit_count(g.nodes[1]) + node_names_edit_count(g.nodes[3]), edits);
     rig_done(&g);
 }
 
@@ -178,24 +178,24 @@ static void tell(struct rig *g, const char *text, void (*change)(struct peer_hel
     struct peer_hello hello;
 
     node_hello_get(g->nodes[3], &hello);
-    hello.bindings[1].name.incarnation += 100;
-    (void)snprintf(hello.bindings[1].name.text, PEER_NAME_SIZE, "%s", text);
+    hello.store_bindings[1].name.incarnation += 100;
+    (void)snprintf(hello.store_bindings[1].name.text, PEER_NAME_SIZE, "%s", text);
     if (change) {
         change(&hello);
     }
-    node_hello(g->nodes[1], &hello);
+    node_on_hello(g->nodes[1], &hello);
     g->woken[1] = true;
     rig_run(g, 10);
 }
 
 static void of_another_session(struct peer_hello *hello)
 {
-    hello->bindings[1].name.session++;
+    hello->store_bindings[1].name.member_session++;
 }
 
 static void of_another_store(struct peer_hello *hello)
 {
-    hello->bindings[1].store.bytes[9]++;
+    hello->store_bindings[1].store.bytes[9]++;
 }
 
 static void of_another_cluster(struct peer_hello *hello)
@@ -355,7 +355,7 @@ static void the_answer_waits_until_the_asked_node_knows_the_change(void **state)
     assert_null(rig_answer(&g, 1));
     g.drop = NULL;
     const struct node_answer *a = rig_wait(&g, 1);
-    assert_int_equal(a->change->index, committed(&g, 2));
+    assert_int_equal(a->change_reply->index, committed(&g, 2));
     assert_name(&g, 2, 4, "web");
 
     g.drop = drop_appends; /* it never learns of the next change, which is done all the same */
@@ -417,16 +417,16 @@ static void the_name_leaves_the_leader_before_the_entry(void **state)
     struct rig g;
 
     grow_with_two_spare_hosts(&g);
-    node_begin(g.nodes[1], g.now, 0);
-    node_change(g.nodes[1], 101, &change, g.now + 1000);
-    const struct node_out *out = node_end(g.nodes[1]);
+    node_begin_turn(g.nodes[1], g.now, 0);
+    node_request_change(g.nodes[1], 101, &change, g.now + 1000);
+    const struct node_out *out = node_end_turn(g.nodes[1]);
     for (int turn = 0; turn < 3 && !rig_member(&g, 1, 4); turn++) {
         node_out_clear(g.nodes[1]);
-        node_begin(g.nodes[1], g.now, 0);
-        out = node_end(g.nodes[1]);
+        node_begin_turn(g.nodes[1], g.now, 0);
+        out = node_end_turn(g.nodes[1]);
     }
     assert_name(&g, 1, 4, "web");
-    assert_true(out->hello_first);
+    assert_true(out->sends_hello_first);
     node_out_clear(g.nodes[1]);
     rig_done(&g);
 }
@@ -467,7 +467,7 @@ static void corrupt_bytes_only_lose_the_names(void **state)
     grow(&g, 4, 3);
     node_save_names(g.nodes[1], &saved);
     assert_false(node_restore_names(g.nodes[4], saved.data, saved.size)); /* in no cluster */
-    assert_int_not_equal(node_names_edits(g.nodes[4]), 0);
+    assert_int_not_equal(node_names_edit_count(g.nodes[4]), 0);
     rig_restart(&g, 1);
     for (size_t i = 0; i < saved.size; i++) {
         assert_false(node_restore_names(g.nodes[1], saved.data, i));
@@ -485,7 +485,7 @@ static void assert_refusal(const struct node *n, const char *name, const char *e
     char why[NODE_MESSAGE_SIZE];
 
     assert_int_equal(node_member_named(n, name), 0);
-    assert_int_equal(node_name_refusal(n, name, why),
+    assert_int_equal(node_explain_name_error(n, name, why),
                      strstr(expected, "give an id") ? -RD_EINVALID : -RD_ENOT_FOUND);
     assert_string_equal(why, expected);
 }

@@ -9,13 +9,13 @@ static void a_late_turn_is_a_pause(void **state)
     rig_init(&g, 1, 1);
     (void)rig_leader(&g);
     struct node *n = g.nodes[1];
-    assert_false(node_begin(n, g.now, 0));
-    (void)node_end(n);
+    assert_false(node_begin_turn(n, g.now, 0));
+    (void)node_end_turn(n);
     mono_ms due = node_deadline(n);
-    assert_false(node_begin(n, due + 100, 0)); /* a busy machine */
-    (void)node_end(n);
-    assert_true(node_begin(n, node_deadline(n) + 5000, 0));
-    (void)node_end(n);
+    assert_false(node_begin_turn(n, due + 100, 0)); /* a busy machine */
+    (void)node_end_turn(n);
+    assert_true(node_begin_turn(n, node_deadline(n) + 5000, 0));
+    (void)node_end_turn(n);
     rig_done(&g);
 }
 
@@ -29,16 +29,16 @@ static void a_cancelled_request_is_no_pause(void **state)
     (void)state;
     rig_init(&g, 3, 3);
     struct node *n = g.nodes[rig_leader(&g) % 3 + 1]; /* a follower */
-    (void)node_begin(n, g.now, 0);
-    node_change(n, 7, &change, g.now + 1);
-    (void)node_end(n);
+    (void)node_begin_turn(n, g.now, 0);
+    node_request_change(n, 7, &change, g.now + 1);
+    (void)node_end_turn(n);
     node_out_clear(n);
     assert_int_equal(node_deadline(n), g.now + 1);
     node_cancel(n, 7);
     mono_ms due = node_deadline(n);
     assert_true(due > g.now + 1);
-    assert_false(node_begin(n, due + timeout_ms, 0));
-    (void)node_end(n);
+    assert_false(node_begin_turn(n, due + timeout_ms, 0));
+    (void)node_end_turn(n);
     rig_done(&g);
 }
 

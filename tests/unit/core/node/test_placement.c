@@ -68,7 +68,7 @@ static bool listen(struct rig *rig, raft_id from, raft_id to, const struct peer_
 
 static void act(struct copy *c)
 {
-    if (!c->app.is_present && g.now >= c->starts_at) {
+    if (!c->app.is_connected && g.now >= c->starts_at) {
         const int code = node_application_begin(g.nodes[c->id], &c->app);
 
         c->worked_ms = 0;
@@ -77,13 +77,13 @@ static void act(struct copy *c)
             c->id = 0;
             return;
         }
-    } else if (c->app.is_present && rig_public(&g, c->id).is_leader) {
+    } else if (c->app.is_connected && rig_public(&g, c->id).is_leader) {
         c->worked_ms += STEP_MS;
     }
-    if (c->app.is_present) {
+    if (c->app.is_connected) {
         node_application_set_starting(g.nodes[c->id], &c->app, c->worked_ms < c->check_ms);
     }
-    if (c->app.is_present && c->lasts_ms && c->worked_ms >= c->lasts_ms) {
+    if (c->app.is_connected && c->lasts_ms && c->worked_ms >= c->lasts_ms) {
         node_application_end(g.nodes[c->id], &c->app, c->end);
         c->starts_at = g.now + c->restart_ms;
     }
@@ -132,13 +132,14 @@ static void say_table(void)
     const struct application_table *t = node_applications(g.nodes[s.leader]);
     struct buf text = BUF_INIT;
 
-    buf_printf(&text, "[%s", t->state ? application_state_text(t->state) : "no leader");
+    buf_printf(&text, "[%s",
+               t->overall_state ? application_state_text(t->overall_state) : "no leader");
     TABLE_EACH (a, t) {
         if (a->state > APPLICATION_NONE) {
             buf_printf(&text, a->key.name[0] ? ", %s" : ", %s#%u",
-                       a->key.name[0] ? a->key.name : kinds[a->key.kind], a->key.number + 1);
+                       a->key.name[0] ? a->key.name : kinds[a->key.kind], a->key.unnamed_index + 1);
             buf_printf(&text, " %s%s%s", application_state_text(a->state), a->is_down ? "!" : "",
-                       a->proving_ms ? "?" : "");
+                       a->probation_left_ms ? "?" : "");
         }
     }
     for (raft_id id = 1; id <= g.count; id++) {
@@ -196,7 +197,7 @@ static void say_verdicts(void)
 
         say(verdict_names[v.verdict]);
         TABLE_EACH (a, node_applications(g.nodes[via])) {
-            if (application_key_hash(&a->key) == v.subject) {
+            if (application_key_hash(&a->key) == v.application_hash) {
                 buf_printf(s.out, ":%s", a->key.name[0] ? a->key.name : ".");
             }
         }
@@ -234,7 +235,7 @@ static void start(raft_id id, const char *name, const char *line)
                                             : APPLICATION_OTHER,
                 .name = name[0] == '.' ? NULL : c->name,
                 .user = (uint32_t)number(line, "user=", 0),
-                .command = (uint32_t)number(line, "command=", 2U * (uint8_t)name[1])}};
+                .command_hash = (uint32_t)number(line, "command=", 2U * (uint8_t)name[1])}};
     (void)snprintf(c->name, sizeof c->name, "%s", name);
 }
 
@@ -269,12 +270,13 @@ static void run_on(raft_id id, const char *name, const char *line)
     } else if (has(line, "freeze") || has(line, "thaw")) {
         g.stopped[id] = has(line, "freeze");
     } else if (has(line, "low") || has(line, "full")) {
-        node_set_disk(g.nodes[id], PEER_DISK_LOW);
-        node_set_space(g.nodes[id], &(struct node_space){.low = has(line, "full"), .path = "/"});
+        node_set_disk_state(g.nodes[id], PEER_DISK_LOW);
+        node_set_space(g.nodes[id],
+                       &(struct node_disk_space){.low = has(line, "full"), .path = "/"});
     } else if (has(line, "priority")) {
         node_set_priority(g.nodes[id], (uint32_t)strtoul(name, NULL, 10));
     } else if (has(line, "expect")) {
-        struct application_list list = {.is_set = true};
+        struct application_list list = {.is_configured = true};
 
         for (const char *at = name; *at; at += *at == ',') {
             const size_t size = strcspn(at, ",");
@@ -282,7 +284,7 @@ static void run_on(raft_id id, const char *name, const char *line)
             memcpy(list.names[list.count++], at, size);
             at += size;
         }
-        node_set_applications(g.nodes[id], &list);
+        node_set_expected_apps(g.nodes[id], &list);
     } else {
         const struct peer_change c =
             change_of(PEER_CHANGE_TRANSFER, has(line, "transfer") ? id : 0);

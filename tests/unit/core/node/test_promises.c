@@ -9,8 +9,8 @@ static struct peer_promises *memory_in(struct peer_hello *hello, raft_id id)
     static struct peer_promises nobody;
 
     for (uint32_t i = 0; i < hello->bindings_count; i++) {
-        if (hello->bindings[i].id == id) {
-            return &hello->bindings[i].promises;
+        if (hello->store_bindings[i].id == id) {
+            return &hello->store_bindings[i].promises;
         }
     }
     fail_msg("node %u is not in the hello of node %u", id, hello->id);
@@ -45,10 +45,10 @@ static void a_leader_remembers_acknowledgements(void **state)
     struct raft_view leader = rig_view(&g, 1);
     struct peer_promises seen = remembered(&g, 1, 2);
     assert_int_equal(seen.term, leader.term);
-    assert_int_equal(seen.index, leader.last);
-    assert_int_equal(seen.process, rig_process(&g, 2));
-    assert_false(seen.voted);
-    assert_int_equal(remembered(&g, 1, 3).index, leader.last);
+    assert_int_equal(seen.acked_index, leader.last_index);
+    assert_int_equal(seen.process_nonce, rig_process(&g, 2));
+    assert_false(seen.voted_for_us);
+    assert_int_equal(remembered(&g, 1, 3).acked_index, leader.last_index);
     /* A node remembers nothing of itself, and followers do not talk to each other. */
     assert_int_equal(remembered(&g, 1, 1).term, 0);
     assert_int_equal(remembered(&g, 2, 3).term, 0);
@@ -62,17 +62,17 @@ static void followers_remember_what_the_leader_has_durably(void **state)
 
     rig_grow(&g, 3, 3);
     write_some(&g, 1, 1);
-    raft_index last = rig_view(&g, 1).last;
-    assert_int_equal(remembered(&g, 2, 1).index, last);
-    assert_int_equal(remembered(&g, 3, 1).index, last);
+    raft_index last = rig_view(&g, 1).last_index;
+    assert_int_equal(remembered(&g, 2, 1).acked_index, last);
+    assert_int_equal(remembered(&g, 3, 1).acked_index, last);
     /* Entries that are only on the disks of others are no promise of the leader. */
     g.disk_held[1] = true;
     write_some(&g, 1, 2);
-    assert_int_equal(rig_view(&g, 2).last, last + 1);
-    assert_int_equal(remembered(&g, 2, 1).index, last);
+    assert_int_equal(rig_view(&g, 2).last_index, last + 1);
+    assert_int_equal(remembered(&g, 2, 1).acked_index, last);
     g.disk_held[1] = false;
     rig_run(&g, 300);
-    assert_int_equal(remembered(&g, 2, 1).index, last + 1);
+    assert_int_equal(remembered(&g, 2, 1).acked_index, last + 1);
     rig_done(&g);
 }
 
@@ -91,20 +91,20 @@ static void an_elected_node_remembers_the_votes(void **state)
     assert_int_equal(rig_view(&g, next).state, RAFT_LEADER);
     struct peer_promises seen = remembered(&g, next, voter);
     assert_int_equal(seen.term, rig_view(&g, next).term);
-    assert_true(seen.voted);
-    assert_false(remembered(&g, voter, next).voted);
+    assert_true(seen.voted_for_us);
+    assert_false(remembered(&g, voter, next).voted_for_us);
     assert_true(remembered(&g, voter, leader).term < seen.term);
     rig_done(&g);
 }
 
 static void hear(struct rig *g, raft_id at, const struct raft_msg *m, uint64_t process)
 {
-    struct peer_msg msg = {.type = PEER_RAFT, .process = process, .raft = *m};
+    struct peer_msg msg = {.type = PEER_RAFT, .sender_process = process, .raft = *m};
 
     msg.raft.to = msg.raft.to ? msg.raft.to : at;
-    node_begin(g->nodes[at], g->now, 0);
-    node_message(g->nodes[at], m->from, &msg);
-    (void)node_end(g->nodes[at]);
+    node_begin_turn(g->nodes[at], g->now, 0);
+    node_on_message(g->nodes[at], m->from, &msg);
+    (void)node_end_turn(g->nodes[at]);
     node_out_clear(g->nodes[at]);
 }
 
@@ -150,7 +150,7 @@ static void only_what_is_durable_counts(void **state)
     m.reject = true;
     hear(&g, 2, &m, rig_process(&g, 3));
     assert_int_equal(remembered(&g, 2, 3).term, 1);
-    assert_int_equal(remembered(&g, 2, 3).index, 0);
+    assert_int_equal(remembered(&g, 2, 3).acked_index, 0);
     m.type = RAFT_MSG_PRE_VOTE_REPLY; /* a refusal has the voter's own term */
     m.term = 2;
     hear(&g, 2, &m, rig_process(&g, 3));
@@ -170,15 +170,15 @@ static void in_a_higher_term_the_log_may_lose_entries(void **state)
                          .from = 3,
                          .term = seen.term - 1,
                          .cluster = rig_view(&g, 1).cluster};
-    assert_true(seen.index > 0);
+    assert_true(seen.acked_index > 0);
     hear(&g, 1, &m, 0); /* it arrives late */
-    assert_int_equal(remembered(&g, 1, 3).index, seen.index);
-    assert_false(remembered(&g, 1, 3).voted);
+    assert_int_equal(remembered(&g, 1, 3).acked_index, seen.acked_index);
+    assert_false(remembered(&g, 1, 3).voted_for_us);
     m.term = seen.term + 1;
     m.reject = true;
     hear(&g, 1, &m, 0);
     assert_int_equal(remembered(&g, 1, 3).term, seen.term + 1);
-    assert_int_equal(remembered(&g, 1, 3).index, 0); /* a later term may remove the entry */
+    assert_int_equal(remembered(&g, 1, 3).acked_index, 0); /* a later term may remove the entry */
     rig_done(&g);
 }
 
@@ -193,26 +193,28 @@ static void memory_belongs_to_a_data_directory(void **state)
     rig_restart(&g, 3);
     struct peer_hello hello;
     node_hello_get(g.nodes[3], &hello);
-    node_begin(g.nodes[1], g.now, 0);
-    node_hello(g.nodes[1], &hello);
-    struct node_out *out = node_end(g.nodes[1]);
-    assert_true(out->hello_changed &&
-                out->hello_first); /* it has to know the promises before it gets any message */
+    node_begin_turn(g.nodes[1], g.now, 0);
+    node_on_hello(g.nodes[1], &hello);
+    struct node_out *out = node_end_turn(g.nodes[1]);
+    assert_true(
+        out->hello_changed &&
+        out->sends_hello_first); /* it has to know the promises before it gets any message */
     node_out_clear(g.nodes[1]);
-    assert_int_equal(remembered(&g, 1, 3).index, seen.index);
-    assert_int_equal(remembered(&g, 1, 3).process, seen.process); /* the process that promised it */
-    node_begin(g.nodes[1], g.now, 0);
-    node_hello(g.nodes[1], &hello); /* the same hello once more */
-    out = node_end(g.nodes[1]);
-    assert_false(out->hello_first);
+    assert_int_equal(remembered(&g, 1, 3).acked_index, seen.acked_index);
+    assert_int_equal(remembered(&g, 1, 3).process_nonce,
+                     seen.process_nonce); /* the process that promised it */
+    node_begin_turn(g.nodes[1], g.now, 0);
+    node_on_hello(g.nodes[1], &hello); /* the same hello once more */
+    out = node_end_turn(g.nodes[1]);
+    assert_false(out->sends_hello_first);
     node_out_clear(g.nodes[1]);
     write_some(&g, 1, 2);
-    assert_int_equal(remembered(&g, 1, 3).process, rig_process(&g, 3));
+    assert_int_equal(remembered(&g, 1, 3).process_nonce, rig_process(&g, 3));
     hello.store.bytes[9] ^= 1; /* another directory has promised nothing */
-    node_hello(g.nodes[1], &hello);
+    node_on_hello(g.nodes[1], &hello);
     assert_int_equal(remembered(&g, 1, 3).term, 0);
     node_hello_get(g.nodes[3], &hello);
-    node_hello(g.nodes[1], &hello);
+    node_on_hello(g.nodes[1], &hello);
     assert_int_equal(remembered(&g, 1, 3).term, 0);
     rig_done(&g);
 }
@@ -233,18 +235,18 @@ static int began_with(const struct rig *g, const struct found *found, uint64_t p
     const struct rig_disk *disk = &g->disks[3];
     struct node_config c = rig_config(3, 0);
 
-    c.process = process;
+    c.process_nonce = process;
     struct node *n = node_new(&c, rig_no_load, NULL);
     if (found->term) {
-        node_restore_hard(n, &disk->cluster, found->term, found->vote, 500);
+        node_restore_hard_state(n, &disk->cluster, found->term, found->vote, 500);
     }
     for (uint64_t i = 0; i < found->entries; i++) {
         assert_int_equal(node_restore_entry(n, &disk->entries[i]), 0);
     }
     node_start(n, g->now, &fresh);
-    node_begin(n, g->now, 0);
-    node_hello(n, hello);
-    struct node_out *out = node_end(n);
+    node_begin_turn(n, g->now, 0);
+    node_on_hello(n, hello);
+    struct node_out *out = node_end_turn(n);
     int fatal = out->fatal;
     if (why) {
         memcpy(why, out->fatal_why, sizeof out->fatal_why);
@@ -305,25 +307,31 @@ static void each_promise_counts(void **state)
         struct peer_promises seen;
         int expected;
     } cases[] = {
-        {"nothing is remembered", {.process = 1}, 0},
-        {"a lower term, whatever it says of the log", {.process = 1, .term = 4, .index = 900}, 0},
+        {"nothing is remembered", {.process_nonce = 1}, 0},
+        {"a lower term, whatever it says of the log",
+         {.process_nonce = 1, .term = 4, .acked_index = 900},
+         0},
         {"all that it has",
-         {.process = 1, .term = 5, .index = has.entries, .log_term = last_term},
+         {.process_nonce = 1, .term = 5, .acked_index = has.entries, .acked_log_term = last_term},
          0},
-        {"a higher term", {.process = 1, .term = 6}, -RD_ECORRUPT},
-        {"a longer log", {.process = 1, .term = 5, .index = has.entries + 1}, -RD_ECORRUPT},
-        {"a log of a later term",
-         {.process = 1, .term = 5, .index = 1, .log_term = last_term + 1},
+        {"a higher term", {.process_nonce = 1, .term = 6}, -RD_ECORRUPT},
+        {"a longer log",
+         {.process_nonce = 1, .term = 5, .acked_index = has.entries + 1},
          -RD_ECORRUPT},
-        {"another vote", {.process = 1, .term = 5, .voted = true}, -RD_ECORRUPT},
-        {"a vote in an earlier term", {.process = 1, .term = 4, .voted = true}, 0},
-        {"as much as can be", {.process = 1, .term = 5 + RAFT_AHEAD_MAX}, -RD_ECORRUPT},
-        {"an absurd term", {.process = 1, .term = 6 + RAFT_AHEAD_MAX}, 0},
-        {"an absurd log", {.process = 1, .term = 5, .index = has.entries + RAFT_AHEAD_MAX + 1}, 0},
-        {"a log of an absurd term",
-         {.process = 1, .term = 5, .index = 1, .log_term = 6 + RAFT_AHEAD_MAX},
+        {"a log of a later term",
+         {.process_nonce = 1, .term = 5, .acked_index = 1, .acked_log_term = last_term + 1},
+         -RD_ECORRUPT},
+        {"another vote", {.process_nonce = 1, .term = 5, .voted_for_us = true}, -RD_ECORRUPT},
+        {"a vote in an earlier term", {.process_nonce = 1, .term = 4, .voted_for_us = true}, 0},
+        {"as much as can be", {.process_nonce = 1, .term = 5 + RAFT_AHEAD_MAX}, -RD_ECORRUPT},
+        {"an absurd term", {.process_nonce = 1, .term = 6 + RAFT_AHEAD_MAX}, 0},
+        {"an absurd log",
+         {.process_nonce = 1, .term = 5, .acked_index = has.entries + RAFT_AHEAD_MAX + 1},
          0},
-        {"its own", {.process = 77, .term = 6, .index = 900, .voted = true}, 0},
+        {"a log of an absurd term",
+         {.process_nonce = 1, .term = 5, .acked_index = 1, .acked_log_term = 6 + RAFT_AHEAD_MAX},
+         0},
+        {"its own", {.process_nonce = 77, .term = 6, .acked_index = 900, .voted_for_us = true}, 0},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         *seen = cases[i].seen;
@@ -332,7 +340,7 @@ static void each_promise_counts(void **state)
             fail_msg("%s: %d", cases[i].what, code);
         }
     }
-    *seen = (struct peer_promises){.process = 1, .term = 5, .voted = true};
+    *seen = (struct peer_promises){.process_nonce = 1, .term = 5, .voted_for_us = true};
     hello.id = 2; /* it did vote for this node */
     assert_int_equal(began_with(&g, &has, 77, &hello, NULL), 0);
     rig_done(&g);
@@ -359,7 +367,7 @@ static void only_reports_on_this_data_directory_count(void **state)
     assert_int_equal(began_with(&g, &none, 77, &other, NULL), 0);
     other = hello;
     for (uint32_t i = 0; i < other.bindings_count; i++) {
-        other.bindings[i].store.bytes[9] ^=
+        other.store_bindings[i].store.bytes[9] ^=
             1; /* the sender has another data directory for this id */
     }
     assert_int_equal(began_with(&g, &older, 77, &other, NULL), 0);
@@ -380,9 +388,9 @@ static void later_messages_do_not_hide_lost_data(void **state)
     rig_grow(&g, 3, 3);
     write_some(&g, 1, 1);
     const struct rig_disk *disk = &g.disks[3];
-    c.process = 77;
+    c.process_nonce = 77;
     struct node *n = node_new(&c, rig_no_load, NULL);
-    node_restore_hard(n, &disk->cluster, disk->term, 0, 500);
+    node_restore_hard_state(n, &disk->cluster, disk->term, 0, 500);
     for (uint64_t i = 0; i + 1 < disk->entries_count; i++) {
         assert_int_equal(node_restore_entry(n, &disk->entries[i]), 0);
     }
@@ -393,9 +401,9 @@ static void later_messages_do_not_hide_lost_data(void **state)
                                     .from = 2,
                                     .to = 3,
                                     .term = disk->term + 3}};
-    node_begin(n, g.now + 2000, 0);
-    node_message(n, 2, &msg);
-    struct node_out *out = node_end(n);
+    node_begin_turn(n, g.now + 2000, 0);
+    node_on_message(n, 2, &msg);
+    struct node_out *out = node_end_turn(n);
     assert_int_equal(out->fatal, 0);
     struct raft_view view;
     raft_view_get(node_raft(n), &view);
@@ -403,9 +411,9 @@ static void later_messages_do_not_hide_lost_data(void **state)
     node_persisted(n, out->batch->seq);
     node_out_clear(n);
     node_hello_get(g.nodes[1], &hello);
-    node_begin(n, g.now + 2001, 0);
-    node_hello(n, &hello);
-    assert_int_equal(node_end(n)->fatal, -RD_ECORRUPT);
+    node_begin_turn(n, g.now + 2001, 0);
+    node_on_hello(n, &hello);
+    assert_int_equal(node_end_turn(n)->fatal, -RD_ECORRUPT);
     node_free(n);
     rig_done(&g);
 }

@@ -27,7 +27,7 @@ static void the_highest_that_both_speak(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct peer_hello theirs = offering(cases[i].min, cases[i].max);
-        assert_int_equal(peer_protocol(&theirs), cases[i].both);
+        assert_int_equal(peer_negotiate_protocol(&theirs), cases[i].both);
     }
 }
 
@@ -91,7 +91,7 @@ static void hellos_of_strangers_do_not_displace_those_of_members(void **state)
     rig_init(&g, 3, 3);
     (void)rig_leader(&g);
     for (hello.id = 100; hello.id < 200; hello.id++) {
-        node_hello(g.nodes[1], &hello);
+        node_on_hello(g.nodes[1], &hello);
         assert_non_null(node_peer_hello(g.nodes[1], hello.id));
     }
     for (raft_id id = 1; id < 200; id++) {

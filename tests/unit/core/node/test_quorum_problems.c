@@ -133,7 +133,7 @@ static void a_warning_stands_until_the_chosen_learner_votes(void **state)
     switch_swaps_on(&g);
     rig_kill(&g, 3);
     rig_run(&g, 4500);
-    held_above = rig_view(&g, 1).last + 1; /* the trial passes, and the swap waits */
+    held_above = rig_view(&g, 1).last_index + 1; /* the trial passes, and the swap waits */
     g.drop = drop_memberships;
     for (int i = 0; i < 1000 && !rig_member(&g, 1, 4)->auto_promote; i++) {
         rig_step(&g);

@@ -27,8 +27,8 @@ static struct rig *cluster_with_small_quota(void **state)
 
 static struct blob *grant_for(uint32_t id, uint64_t ttl_s)
 {
-    return state_txn_of(NULL,
-                        &(struct state_op){.type = STATE_OP_GRANT, .lease = id, .ttl_s = ttl_s});
+    return state_txn_encode_single(
+        NULL, &(struct state_op){.type = STATE_OP_GRANT, .lease = id, .ttl_s = ttl_s});
 }
 
 static struct blob *session(uint32_t number)
@@ -51,11 +51,12 @@ static struct blob *registration(uint32_t number)
 
 static struct blob *record(uint32_t number)
 {
-    const struct run_record r = {.name = (const uint8_t *)&number, .name_size = sizeof number};
+    const struct job_run_record r = {.job_name = (const uint8_t *)&number,
+                                     .name_size = sizeof number};
     struct state_txn txn;
 
     state_txn_init(&txn);
-    return runs_txn(&r, STATE_OP_PUT, &txn);
+    return runs_encode_record_txn(&r, STATE_OP_PUT, &txn);
 }
 
 static struct blob *entry_with(uint32_t lease, size_t value_size)
@@ -64,7 +65,7 @@ static struct blob *entry_with(uint32_t lease, size_t value_size)
     struct lock_queue_entry c;
 
     lock_queue_init(&c, "m", 1, lease);
-    return lock_queue_enter(&c, value, value_size, 1000);
+    return lock_queue_enter_txn(&c, value, value_size, 1000);
 }
 
 static struct blob *contestant(uint32_t number)
@@ -99,14 +100,15 @@ static void each_kind_of_write_has_its_part_of_the_reserve(void **state)
     assert_fills(g, long_lease, QUOTA + RESERVE / 4);
     assert_fills(g, session, QUOTA + RESERVE / 2);
     assert_fills(g, contestant, QUOTA + RESERVE);
-    struct run_record run = runs_find(state_at(g, 1), &(uint32_t){0}, sizeof(uint32_t));
+    struct job_run_record run =
+        runs_find_last_run(state_at(g, 1), &(uint32_t){0}, sizeof(uint32_t));
     struct state_txn txn;
 
     run.host = (const uint8_t *)"h";
     run.host_size = 1;
     state_txn_init(&txn);
-    succeeds(g, submit(g, 1, runs_txn(&run, STATE_OP_PUT, &txn)));
-    for (struct state_kv kv = state_lock_queue(state_at(g, 1), "m", 1).first;
+    succeeds(g, submit(g, 1, runs_encode_record_txn(&run, STATE_OP_PUT, &txn)));
+    for (struct state_kv kv = state_lock_queue(state_at(g, 1), "m", 1).holder;
          state_bytes(state_at(g, 1)) <= QUOTA + RESERVE;) {
         succeeds(g, submit(g, 1, eviction_txn(&kv)));
         assert_true(state_candidate_after(state_at(g, 1), kv.key, kv.key_size, &kv));

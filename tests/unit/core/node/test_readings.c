@@ -6,7 +6,7 @@ enum { GRACE_MS = 1000, LONG_MS = 100000 };
 
 static struct blob *long_grant(uint64_t id)
 {
-    return state_txn_of(
+    return state_txn_encode_single(
         NULL, &(struct state_op){.type = STATE_OP_GRANT, .lease = id, .ttl_s = LONG_MS / 1000});
 }
 
@@ -57,11 +57,11 @@ static void assert_only_renewed_outlasts(struct rig *g)
         raft_id leader = crash(g);
 
         assert_true(g->now > first_crash + TTL_MS + GRACE_MS ||
-                    state_lease(state_at(g, leader), 1));
+                    state_find_lease(state_at(g, leader), 1));
         rig_run(g, 500);
         assert_int_equal(succeeds(g, renew(g, leader, 2))->leases->items[0].remaining_ms, TTL_MS);
     }
-    assert_null(state_lease(state_at(g, rig_leader(g)), 1));
+    assert_null(state_find_lease(state_at(g, rig_leader(g)), 1));
 }
 
 static void only_a_renewed_lease_outlasts_crashes_of_one_voter(void **state)
@@ -78,7 +78,7 @@ static void a_long_term_has_few_readings_and_loses_little(void **state)
 {
     struct rig *g = single_heir(state);
 
-    assert_in_range(rig_view(g, 1).last, 10, 40);
+    assert_in_range(rig_view(g, 1).last_index, 10, 40);
     assert_in_range(time_used(g, crash(g)), 12000 - GRACE_MS, 16000 - GRACE_MS + 10);
 }
 
@@ -111,7 +111,7 @@ static void readings_outlast_the_trimming_of_the_log(void **state)
     struct rig *g = single_heir(state);
 
     for (int i = 0; i < 20; i++) {
-        succeeds(g, submit(g, 1, state_txn_of(NULL, NULL)));
+        succeeds(g, submit(g, 1, state_txn_encode_single(NULL, NULL)));
         rig_run(g, 30);
     }
     assert_in_range(time_used(g, crash(g)), 16000 - GRACE_MS, 16800 - GRACE_MS);
@@ -137,7 +137,7 @@ static void readings_reach_the_last_of_many_leases(void **state)
         crash(g);
         rig_run(g, 1000);
     }
-    assert_int_equal(state_leases(state_at(g, 1)), 0);
+    assert_int_equal(state_lease_count(state_at(g, 1)), 0);
 }
 
 static void a_leader_continues_the_readings_of_the_last_one(void **state)
@@ -147,12 +147,13 @@ static void a_leader_continues_the_readings_of_the_last_one(void **state)
 
     repeat_op(g, (struct state_op){.type = STATE_OP_GRANT, .ttl_s = 100}, 4100);
     hand_over(g, 2);
-    run_until(g, g->nodes[3]->stopwatches.read_last == 4100);
-    g->nodes[3]->stopwatches.read_last = 4096; /* as if the second entry was never logged */
+    run_until(g, g->nodes[3]->lease_stopwatches.last_logged_lease_id == 4100);
+    g->nodes[3]->lease_stopwatches.last_logged_lease_id =
+        4096; /* as if the second entry was never logged */
     hand_over(g, 3);
-    raft_index last = rig_view(g, 3).last;
-    run_until(g, rig_view(g, 3).last > last);
-    assert_int_equal(raft_entries(g->nodes[3]->raft, last + 1, 1, UINT64_MAX, &e), 1);
+    raft_index last = rig_view(g, 3).last_index;
+    run_until(g, rig_view(g, 3).last_index > last);
+    assert_int_equal(raft_read_entries(g->nodes[3]->raft, last + 1, 1, UINT64_MAX, &e), 1);
     assert_int_equal(e.data->size, 1 + 8 + 4 * 16);
     blob_unref(e.data);
 }
@@ -167,8 +168,9 @@ static void a_member_gets_readings_after_its_snapshot(void **state)
     rig_kill(g, 3);
     trim_log(g);
     rig_run(g, 40000);
-    raft_index last = rig_view(g, 1).last;
-    for (int i = 0; i < 200 && rig_view(g, 1).last == last; i++) { /* the next reading is far */
+    raft_index last = rig_view(g, 1).last_index;
+    for (int i = 0; i < 200 && rig_view(g, 1).last_index == last;
+         i++) { /* the next reading is far */
         rig_run(g, 100);
     }
     rig_run(g, 200);
@@ -189,7 +191,7 @@ static void a_renewal_that_was_never_committed_is_not_restored(void **state)
     rig_run(g, 2000);
     rig_cut(g, 2, true);
     for (int i = 0; i < 50; i++) { /* the renewal's index is beyond the next terms' first entries */
-        submit(g, 2, state_txn_of(NULL, NULL));
+        submit(g, 2, state_txn_encode_single(NULL, NULL));
     }
     renew(g, 2, 1);
     rig_run(g, 50);
@@ -210,11 +212,11 @@ static void a_renewal_that_was_never_committed_is_not_restored(void **state)
 static void a_noop_without_a_payload_clears_the_stopwatches(void **state)
 {
     struct rig *g = single_heir(state);
-    const struct state_lease *lease = state_lease(state_at(g, 1), 1);
+    const struct state_lease *lease = state_find_lease(state_at(g, 1), 1);
 
-    assert_non_null(stopwatch_of(g->nodes[1], lease));
+    assert_non_null(stopwatch_find_running(g->nodes[1], lease));
     stopwatches_on_noop(g->nodes[1], &(struct raft_entry){.type = RAFT_ENTRY_NOOP});
-    assert_null(stopwatch_of(g->nodes[1], lease));
+    assert_null(stopwatch_find_running(g->nodes[1], lease));
 }
 
 int main(void)

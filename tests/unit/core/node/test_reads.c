@@ -27,13 +27,13 @@ static void a_leader_without_a_majority_answers_no_read(void **state)
 {
     (void)state;
     struct rig g;
-    struct node_public p;
+    struct node_status p;
 
     rig_init(&g, 3, 3);
     raft_id leader = rig_leader(&g);
     rig_cut(&g, leader, true);
     rig_run(&g, 401); /* the lease is 0.8 T */
-    node_public_get(g.nodes[leader], g.now, &p);
+    node_status_get(g.nodes[leader], g.now, &p);
     assert_false(p.is_leader);
     assert_int_equal(p.leader, 0);
     assert_int_equal(p.fence, 0);
@@ -49,20 +49,20 @@ static void after_a_pause_nothing_is_claimed(void **state)
 {
     (void)state;
     struct rig g;
-    struct node_public p;
+    struct node_status p;
 
     rig_init(&g, 3, 3);
     raft_id leader = rig_leader(&g);
-    node_public_get(g.nodes[leader], g.now, &p);
+    node_status_get(g.nodes[leader], g.now, &p);
     assert_true(p.is_leader);
     g.now += 10000;
-    node_public_get(g.nodes[leader], g.now, &p);
+    node_status_get(g.nodes[leader], g.now, &p);
     assert_false(p.is_leader);
-    node_begin(g.nodes[leader], g.now, 0);
+    node_begin_turn(g.nodes[leader], g.now, 0);
     node_read(g.nodes[leader], 1, g.now + 1000);
-    struct node_out *out = node_end(g.nodes[leader]);
+    struct node_out *out = node_end_turn(g.nodes[leader]);
     assert_int_equal(out->answers_count, 0); /* it first has to hear a majority again */
-    node_public_get(g.nodes[leader], g.now, &p);
+    node_status_get(g.nodes[leader], g.now, &p);
     assert_false(p.is_leader);
     node_out_clear(g.nodes[leader]);
     rig_done(&g);
@@ -71,7 +71,7 @@ static void after_a_pause_nothing_is_claimed(void **state)
 static void apply_one_a_turn(raft_id id, struct node_config *c)
 {
     (void)id;
-    c->apply_max = 1;
+    c->apply_entries_max = 1;
 }
 
 /* Each turn takes 100 ms, and commits more entries than it applies. */
@@ -90,7 +90,7 @@ static void a_read_does_not_wait_for_later_writes(void **state)
     rig_restart(&g, 1);
     struct node *n = g.nodes[rig_leader(&g)];
     for (int turn = 0; turn < 60; turn++, g.now += 100) {
-        node_begin(n, g.now, 0);
+        node_begin_turn(n, g.now, 0);
         if (saving) {
             node_persisted(n, saving);
         }
@@ -100,7 +100,7 @@ static void a_read_does_not_wait_for_later_writes(void **state)
         if (turn == ASKED_IN_TURN) {
             node_read(n, READ, g.now + 60000);
         }
-        const struct node_out *out = node_end(n);
+        const struct node_out *out = node_end_turn(n);
         saving = out->batch ? out->batch->seq : 0;
         for (uint32_t i = 0; i < out->answers_count; i++) {
             is_answered |= out->answers[i].token == READ && out->answers[i].code == 0;
@@ -121,14 +121,14 @@ static void claims_do_not_overlap(void **state)
     raft_id leader = rig_leader(&g);
     rig_cut(&g, leader, true);
     for (int i = 0; i < 3000; i++) {
-        struct node_public p;
+        struct node_status p;
         rig_run(&g, 1);
-        node_public_get(g.nodes[leader], g.now, &p);
+        node_status_get(g.nodes[leader], g.now, &p);
         if (p.is_leader) {
             claimed_until = g.now + p.lease_remaining_ms;
         }
         for (raft_id id = 1; id <= 3; id++) {
-            node_public_get(g.nodes[id], g.now, &p);
+            node_status_get(g.nodes[id], g.now, &p);
             assert_false(p.is_leader && id != leader && g.now < claimed_until);
         }
     }
@@ -142,7 +142,7 @@ static void the_shortest_election_timeout_limits_the_lease(void **state)
 {
     (void)state;
     struct peer_hello hello;
-    struct node_public p;
+    struct node_status p;
     struct rig g;
 
     rig_init(&g, 3, 3);
@@ -150,14 +150,14 @@ static void the_shortest_election_timeout_limits_the_lease(void **state)
     node_hello_get(g.nodes[leader % 3 + 1], &hello);
     assert_int_equal(hello.election_timeout_ms, 500);
     hello.election_timeout_ms = 300;
-    node_hello(g.nodes[leader], &hello);
-    node_public_get(g.nodes[leader], g.now, &p);
+    node_on_hello(g.nodes[leader], &hello);
+    node_status_get(g.nodes[leader], g.now, &p);
     assert_true(p.is_leader);
     assert_in_range(p.lease_remaining_ms, 1, 240);
     hello.id = 99; /* the election timeout of a stranger does not count, because it does not vote */
     hello.election_timeout_ms = 1;
-    node_hello(g.nodes[leader], &hello);
-    node_public_get(g.nodes[leader], g.now, &p);
+    node_on_hello(g.nodes[leader], &hello);
+    node_status_get(g.nodes[leader], g.now, &p);
     assert_true(p.is_leader);
     rig_done(&g);
 }
@@ -165,13 +165,13 @@ static void the_shortest_election_timeout_limits_the_lease(void **state)
 static void targets_are_the_other_members(void **state)
 {
     (void)state;
-    struct node_target targets[NODE_TARGETS_MAX];
+    struct node_link_target targets[NODE_TARGETS_MAX];
     struct rig g;
 
     rig_init(&g, 3, 3);
-    assert_int_equal(node_targets(g.nodes[2], targets), 2);
+    assert_int_equal(node_list_link_targets(g.nodes[2], targets), 2);
     (void)rig_leader(&g);
-    assert_int_equal(node_targets(g.nodes[2], targets), 2);
+    assert_int_equal(node_list_link_targets(g.nodes[2], targets), 2);
     assert_int_equal(targets[0].id, 1);
     assert_string_equal(targets[1].address, "h3:7400");
     rig_done(&g);
@@ -200,7 +200,7 @@ static void hellos_that_do_not_fit_are_refused_with_a_reason(void **state)
     assert_int_equal(node_hello_check(g.nodes[1], &bad, &why), -RD_EINVALID);
     bad = hello;
     bad.id = 9;
-    bad.bindings[0].store.bytes[3] ^=
+    bad.store_bindings[0].store.bytes[3] ^=
         1; /* it knows node 1 with another data directory: its log is behind */
     assert_int_equal(node_hello_check(g.nodes[1], &bad, &why), 0);
     rig_done(&g);

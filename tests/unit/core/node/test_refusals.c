@@ -6,9 +6,9 @@
 
 static const char *reason(const struct rig *g, raft_id id)
 {
-    static struct node_public p;
+    static struct node_status p;
 
-    node_public_get(g->nodes[id], g->now, &p);
+    node_status_get(g->nodes[id], g->now, &p);
     return p.reason;
 }
 
@@ -17,7 +17,7 @@ static void refuse(struct rig *g, raft_id id, raft_id by, int code, const char *
     struct peer_refusal refusal = {.code = code};
 
     (void)snprintf(refusal.why, sizeof refusal.why, "%s", why);
-    node_refused(g->nodes[id], by, &refusal);
+    node_on_peer_refusal(g->nodes[id], by, &refusal);
 }
 
 static void a_forming_node_shows_refusals(void **state)
@@ -38,11 +38,11 @@ static void a_forming_node_shows_refusals(void **state)
     assert_string_equal(reason(&g, 3),
                         "forming: node 1 at h1:7400 refused this node: another reason");
     node_hello_get(g.nodes[1], &hello);
-    node_hello(g.nodes[3], &hello); /* it accepts this node now */
+    node_on_hello(g.nodes[3], &hello); /* it accepts this node now */
     assert_non_null(strstr(reason(&g, 3), "forming: node 2 at h2:7400 refused this node: "));
     assert_true(strlen(strstr(reason(&g, 3), "this node: ")) > strlen("this node: "));
     node_hello_get(g.nodes[2], &hello);
-    node_hello(g.nodes[3], &hello);
+    node_on_hello(g.nodes[3], &hello);
     assert_null(strstr(reason(&g, 3), "refused"));
     assert_in_range(rig_leader(&g), 1, 3); /* another text changes nothing */
     rig_done(&g);
@@ -63,12 +63,12 @@ static void other_nodes_without_a_cluster_show_refusals_too(void **state)
     node_hello_get(g.nodes[2], &hello);
     hello.cluster.bytes[0] = 1;
     hello.bindings_count = 1;
-    hello.bindings[0].id = 3;
-    hello.bindings[0].store = rig_config(3, 0).raft.store;
-    node_begin(g.nodes[3], g.now, 0);
-    node_hello(g.nodes[3], &hello);
+    hello.store_bindings[0].id = 3;
+    hello.store_bindings[0].store = rig_config(3, 0).raft.store_id;
+    node_begin_turn(g.nodes[3], g.now, 0);
+    node_on_hello(g.nodes[3], &hello);
     node_link_up(g.nodes[3], 2, hello.address);
-    (void)node_end(g.nodes[3]);
+    (void)node_end_turn(g.nodes[3]);
     node_out_clear(g.nodes[3]);
     assert_string_equal(reason(&g, 3), "joining: waiting for the leader's log");
     refuse(&g, 3, 2, -RD_EINVALID, "no");
@@ -129,11 +129,12 @@ static void only_a_later_data_directory_is_accepted(void **state)
     rig_grow(&g, 3, 3);
     rig_run(&g, 300);
     node_hello_get(g.nodes[3], &hello);
-    assert_int_equal(hello.session, rig_member(&g, 1, 3)->session);
+    assert_int_equal(hello.session, rig_member(&g, 1, 3)->added_at_index);
     assert_int_equal(node_hello_check(g.nodes[1], &hello, &why), 0);
     hello.store.bytes[15] ^= 1;
     for (uint32_t i = 0; i < hello.bindings_count; i++) {
-        hello.bindings[i].store = hello.bindings[i].id == 3 ? hello.store : hello.bindings[i].store;
+        hello.store_bindings[i].store =
+            hello.store_bindings[i].id == 3 ? hello.store : hello.store_bindings[i].store;
     }
     hello.session++;
     assert_int_equal(node_hello_check(g.nodes[1], &hello, &why), 0);
@@ -151,7 +152,7 @@ static void dial_first(struct rig *g, const struct peer_hello *hello)
     struct peer_refusal refusal;
 
     assert_int_equal(node_hello_check(g->nodes[1], hello, &refusal), -RD_EWRONG_CLUSTER);
-    node_refused(g->nodes[1], hello->id, &refusal);
+    node_on_peer_refusal(g->nodes[1], hello->id, &refusal);
     rig_run(g, 500);
 }
 
@@ -169,7 +170,7 @@ static void all_members_report_a_survivor_while_it_dials(void **state)
     dial_first(&g, &hello);
     assert_string_equal(reason(&g, 1), "");
     hello.bindings_count = 1;
-    hello.bindings[0].store.bytes[0] ^= 1;
+    hello.store_bindings[0].store.bytes[0] ^= 1;
     dial_first(&g, &hello);
     for (raft_id id = 1; id <= 3; id++) {
         assert_non_null(strstr(reason(&g, id), "two clusters: node 4 is in an earlier cluster"));
@@ -204,10 +205,11 @@ static void an_unknown_authority_shows_another_cluster_only_with_another_id(void
     struct rig g;
 
     rig_grow(&g, 3, 3);
-    node_unreachable(g.nodes[1], 2, -RD_EUNREACHABLE, "", (struct peer_dial_failure){.foreign = 2});
+    node_unreachable(g.nodes[1], 2, -RD_EUNREACHABLE, "",
+                     (struct peer_dial_failure){.unknown_ca_node_id = 2});
     assert_string_equal(reason(&g, 1), "");
     node_unreachable(g.nodes[1], 2, -RD_EUNREACHABLE, "",
-                     (struct peer_dial_failure){.foreign = 22});
+                     (struct peer_dial_failure){.unknown_ca_node_id = 22});
     assert_non_null(strstr(reason(&g, 1), "two clusters: n2 answers for another cluster"));
     rig_done(&g);
 }

@@ -14,16 +14,16 @@ static void a_follower_is_removed(void **state)
     rig_grow(&g, 4, 3);
     const struct node_answer *a = remove_server(&g, 2, 3, false);
     assert_code(a, 0);
-    assert_int_equal(a->change->index, committed(&g, 1));
-    assert_int_equal(a->change->role, 0);
+    assert_int_equal(a->change_reply->index, committed(&g, 1));
+    assert_int_equal(a->change_reply->role, 0);
     rig_run(&g, 1000);
-    struct node_public p = rig_public(&g, 3);
+    struct node_status p = rig_public(&g, 3);
     assert_int_equal(p.state, NODE_REMOVED);
     assert_non_null(strstr(p.reason, "removed from the cluster at index "));
     assert_non_null(
         strstr(p.reason, "empty its data directory (raftctl reset), and use invite or add-server"));
     assert_int_equal(g.targets_count[3], 0);
-    node_begin(g.nodes[3], g.now, 0);
+    node_begin_turn(g.nodes[3], g.now, 0);
     node_bootstrap(g.nodes[3], 99, g.now + 1000);
     assert_code(rig_wait(&g, 99), -RD_EREMOVED);
     assert_code(add_learner(&g, 1, 4), 0);
@@ -46,7 +46,7 @@ static void a_node_may_be_asked_to_remove_itself(void **state)
     rig_change(&g, 3, 1, &c, 10000);
     const struct node_answer *a = rig_wait(&g, 1);
     assert_code(a, 0);
-    assert_int_equal(a->change->index, committed(&g, 1));
+    assert_int_equal(a->change_reply->index, committed(&g, 1));
     assert_in_range(g.now, since, since + 100);
     rig_run(&g, 300);
     rig_change(&g, 3, 2, &c, 10000);
@@ -160,7 +160,7 @@ static void remove_leader_through(raft_id via)
     raft_id leader = rig_leader(&g);
     assert_int_not_equal(leader, 1);
     assert_null(rig_member(&g, leader, 1));
-    assert_int_equal(a->change->index, committed(&g, leader));
+    assert_int_equal(a->change_reply->index, committed(&g, leader));
     rig_run(&g, 1000);
     assert_int_equal(rig_public(&g, 1).state, NODE_REMOVED);
     assert_int_equal(rig_leader(&g), leader); /* the removed node does not disturb the others */
@@ -280,7 +280,7 @@ static void a_removal_that_was_done_is_not_refused(void **state)
     g.drop = drop_memberships_to_4;
     const struct node_answer *a = rig_wait(&g, 1);
     assert_code(a, 0);
-    assert_int_equal(a->change->index, committed(&g, 1));
+    assert_int_equal(a->change_reply->index, committed(&g, 1));
     rig_done(&g);
 }
 
@@ -321,7 +321,7 @@ static void a_proof_ends_only_writes_that_no_leader_got(void **state)
 {
     (void)state;
     struct rig g;
-    struct peer_refusal proof = {.code = -RD_EREMOVED, .index = 9};
+    struct peer_refusal proof = {.code = -RD_EREMOVED, .removal_index = 9};
 
     rig_grow(&g, 3, 3);
     rig_run(&g, 300);
@@ -332,8 +332,8 @@ static void a_proof_ends_only_writes_that_no_leader_got(void **state)
     rig_cut(&g, 3, true);
     rig_write(&g, 3, 2, "l", "v", 5000); /* not forwarded */
     proof.cluster = rig_view(&g, 3).cluster;
-    node_begin(g.nodes[3], g.now, 0);
-    node_refused(g.nodes[3], 1, &proof);
+    node_begin_turn(g.nodes[3], g.now, 0);
+    node_on_peer_refusal(g.nodes[3], 1, &proof);
     rig_run(&g, 5);
     assert_code(rig_answer(&g, 2), -RD_EREMOVED);
     assert_null(rig_answer(&g, 1));
@@ -360,7 +360,7 @@ static bool lose_forwards(struct rig *g, raft_id from, raft_id to, const struct 
 static void a_refused_write_ends_after_the_proof(void **state)
 {
     (void)state;
-    struct peer_refusal proof = {.code = -RD_EREMOVED, .index = 9};
+    struct peer_refusal proof = {.code = -RD_EREMOVED, .removal_index = 9};
     struct rig g;
 
     rig_grow(&g, 3, 3);
@@ -374,9 +374,9 @@ static void a_refused_write_ends_after_the_proof(void **state)
                              .forward_reply = {.incarnation = forwarded.incarnation,
                                                .seq = forwarded.seq,
                                                .result.code = -RD_ENOT_READY}};
-    node_begin(g.nodes[3], g.now, 0);
-    node_refused(g.nodes[3], 1, &proof);
-    assert_true(node_message(g.nodes[3], 1, &reply));
+    node_begin_turn(g.nodes[3], g.now, 0);
+    node_on_peer_refusal(g.nodes[3], 1, &proof);
+    assert_true(node_on_message(g.nodes[3], 1, &reply));
     rig_run(&g, 5);
     assert_code(rig_answer(&g, 1), -RD_EREMOVED);
     rig_done(&g);
@@ -448,7 +448,7 @@ static void a_leader_is_replaced_too(void **state)
     assert_int_not_equal(leader, 1);
     assert_null(rig_member(&g, leader, 1));
     assert_int_equal(rig_member(&g, leader, 4)->role, RAFT_VOTER);
-    assert_int_equal(a->change->index, committed(&g, leader));
+    assert_int_equal(a->change_reply->index, committed(&g, leader));
     rig_done(&g);
 }
 
@@ -509,8 +509,8 @@ static void a_replacement_is_answered_at_a_deadline_between_its_halves(void **st
     rig_change(&g, 2, 1, &c, 50);
     rig_run(&g, 40);
     assert_null(rig_answer(&g, 1));
-    node_begin(g.nodes[2], g.now + 10, 0);
-    const struct node_out *out = node_end(g.nodes[2]);
+    node_begin_turn(g.nodes[2], g.now + 10, 0);
+    const struct node_out *out = node_end_turn(g.nodes[2]);
     assert_int_equal(out->answers_count, 1);
     assert_code(&out->answers[0], -RD_EUNKNOWN_OUTCOME);
     assert_says(&out->answers[0], "n4 was added; the removal of n3: ");

@@ -35,7 +35,7 @@ static void a_lost_answer_is_repeated_and_the_change_is_not(void **state)
     assert_null(rig_answer(&g, 1));
     g.drop = NULL;
     assert_code(rig_wait(&g, 1), 0);
-    assert_int_equal(rig_answer(&g, 1)->change->index, added);
+    assert_int_equal(rig_answer(&g, 1)->change_reply->index, added);
     rig_run(&g, 2000);
     assert_null(rig_member(&g, 1, 3));
     rig_done(&g);
@@ -118,8 +118,8 @@ static void reply_to(struct rig *g, raft_id id, raft_id from, struct peer_change
 {
     struct peer_msg m = {.type = PEER_CHANGE_REPLY, .change_reply = mem_dup(&reply, sizeof reply)};
 
-    node_begin(g->nodes[id], g->now, 0);
-    node_message(g->nodes[id], from, &m);
+    node_begin_turn(g->nodes[id], g->now, 0);
+    node_on_message(g->nodes[id], from, &m);
     peer_msg_done(&m);
     rig_run(g, 1);
 }
@@ -346,7 +346,7 @@ static void the_result_for_an_earlier_data_directory_ends_no_write(void **state)
 
     g.links[3][1].held = true;
     rig_write(&g, 3, 2, "k", "new", 1000);
-    node_message(g.nodes[3], 1, &late_reply);
+    node_on_message(g.nodes[3], 1, &late_reply);
     rig_run(&g, 50);
     assert_null(rig_answer(&g, 2));
     g.links[3][1].held = false;

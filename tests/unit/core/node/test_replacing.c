@@ -37,7 +37,7 @@ static uint32_t fewest_voters, most_voters;
 
 static bool count_voters(struct rig *g, raft_id from, raft_id to, const struct peer_msg *msg)
 {
-    const uint32_t voters = membership_voters(raft_membership(node_raft(g->nodes[1])));
+    const uint32_t voters = membership_voter_count(raft_membership(node_raft(g->nodes[1])));
 
     (void)from, (void)to, (void)msg;
     fewest_voters = voters < fewest_voters ? voters : fewest_voters;
@@ -178,7 +178,7 @@ static void the_first_half_can_be_asked_for_alone(void **state)
     struct rig g;
     struct peer_change c = replacement(3, 4);
 
-    c.keeps_old = true;
+    c.keeps_replaced_member = true;
     grow_with_learner(&g);
     rig_kill(&g, 3);
     rig_run(&g, 10);

@@ -133,8 +133,8 @@ static bool advises_after_a_late_vote(enum peer_disk disks)
     struct rig g;
 
     grow(&g);
-    node_set_disk(g.nodes[2], disks);
-    node_set_disk(g.nodes[3], disks);
+    node_set_disk_state(g.nodes[2], disks);
+    node_set_disk_state(g.nodes[3], disks);
     rig_kill(&g, 1);
     g.drop = delay_votes;
     delay_ms = 1500;
@@ -174,7 +174,7 @@ static void answers_to_an_earlier_process_are_no_slowness(void **state)
     delay_ms = 600;
     g.drop = answer_an_earlier_process;
     assert_false(says_within(&g, 1, advice, 5000));
-    assert_true(known_find(g.nodes[1], 2)->slowness.last_ms < delay_ms);
+    assert_true(known_find_peer(g.nodes[1], 2)->round_trips.last_ms < delay_ms);
     rig_done(&g);
 }
 

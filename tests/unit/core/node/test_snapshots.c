@@ -30,10 +30,10 @@ static void a_member_that_needs_trimmed_entries_gets_a_snapshot(void **state)
     rig_cut(&g, 3, false);
     rig_run(&g, 1000);
     assert_same_state(&g, 1, 3);
-    assert_true(rig_view(&g, 3).base > 0);
+    assert_true(rig_view(&g, 3).base_index > 0);
     assert_in_range(pieces, 10, 60); /* one after the other, none of them twice */
     assert_int_equal(g.disks[1].readers, 0);
-    assert_int_equal(g.disks[3].base.index, rig_view(&g, 3).base);
+    assert_int_equal(g.disks[3].base.index, rig_view(&g, 3).base_index);
     rig_write(&g, 3, 1, "after", "x", 2000);
     rig_run(&g, 300);
     assert_code(rig_answer(&g, 1), 0);
@@ -95,7 +95,7 @@ static void run_until_installed(struct rig *g, raft_id id, mono_ms most)
 {
     mono_ms end = g->now + most;
 
-    while (rig_view(g, id).base == 0) {
+    while (rig_view(g, id).base_index == 0) {
         assert_true(g->now < end);
         rig_run(g, 1);
     }
@@ -190,14 +190,14 @@ static void another_leader_starts_the_transfer_again(void **state)
     allowed = 5;
     rig_cut(&g, 3, false);
     rig_run(&g, 300);
-    assert_true(rig_view(&g, 3).commit < rig_view(&g, 1).base);
+    assert_true(rig_view(&g, 3).commit < rig_view(&g, 1).base_index);
     rig_kill(&g, 1);
     allowed = UINT32_MAX;
     rig_run(&g, 2000);
     assert_int_equal(rig_leader(&g), 2);
     rig_run(&g, 2000);
     assert_same_state(&g, 2, 3);
-    assert_true(rig_view(&g, 3).base > 0);
+    assert_true(rig_view(&g, 3).base_index > 0);
     rig_done(&g);
 }
 
@@ -208,14 +208,14 @@ static void a_snapshot_that_does_not_fit_changes_nothing(void **state)
 
     begin(&g, 3, 3);
     leave_behind(&g, 3);
-    raft_index had = state_index(node_state(g.nodes[3]));
-    raft_index last = rig_view(&g, 3).last;
+    raft_index had = state_applied_index(node_state(g.nodes[3]));
+    raft_index last = rig_view(&g, 3).last_index;
     g.checkpoint_fails[3] = true;
     rig_cut(&g, 3, false);
     rig_run(&g, 3000);
-    assert_int_equal(state_index(node_state(g.nodes[3])), had);
-    assert_int_equal(rig_view(&g, 3).last, last);
-    assert_int_equal(rig_view(&g, 3).base, g.disks[3].base.index);
+    assert_int_equal(state_applied_index(node_state(g.nodes[3])), had);
+    assert_int_equal(rig_view(&g, 3).last_index, last);
+    assert_int_equal(rig_view(&g, 3).base_index, g.disks[3].base.index);
     assert_in_range(g.disks[1].opened, 2, 3); /* after each refusal, the next attempt comes later */
     g.checkpoint_fails[3] = false;
     rig_run(&g, 8000);
@@ -239,7 +239,7 @@ static void several_members_get_a_snapshot_at_once(void **state)
     rig_run(&g, 3000);
     for (raft_id id = 5; id <= 7; id++) {
         assert_same_state(&g, 1, id);
-        assert_true(rig_view(&g, id).base > 0);
+        assert_true(rig_view(&g, id).base_index > 0);
     }
     assert_int_equal(g.disks[1].readers, 0);
     rig_done(&g);
@@ -325,11 +325,11 @@ static void a_slow_link_carries_few_repetitions(void **state)
     slow_count = slow_most = 0;
     g.drop = queue_pieces;
     rig_cut(&g, 3, false);
-    for (int i = 0; i < 200 && rig_view(&g, 3).base == 0; i++, carried++) {
+    for (int i = 0; i < 200 && rig_view(&g, 3).base_index == 0; i++, carried++) {
         rig_run(&g, 500);
         slow_link_delivers_one(&g);
     }
-    assert_true(rig_view(&g, 3).base > 0);
+    assert_true(rig_view(&g, 3).base_index > 0);
     assert_in_range(slow_most, 1, 24);
     assert_in_range(carried, 10, 100); /* about fifty pieces */
     while (slow_count > 0) {
@@ -375,13 +375,13 @@ static void a_receiver_whose_answers_are_late_keeps_its_pieces(void **state)
         rig_run(&g, 1);
     }
     g.drop = queue_all;
-    for (int i = 0; i < 40 && rig_view(&g, 3).base == 0; i++) {
+    for (int i = 0; i < 40 && rig_view(&g, 3).base_index == 0; i++) {
         rig_run(&g, 1500);
         while (slow_count > 0) {
             slow_link_delivers_one(&g);
         }
     }
-    assert_true(rig_view(&g, 3).base > 0);
+    assert_true(rig_view(&g, 3).base_index > 0);
     assert_int_equal(g.disks[1].opened, 1);
     assert_int_equal(twice, 0);
     g.drop = NULL;
@@ -398,14 +398,14 @@ static void a_transfer_continues_when_the_link_is_up_again(void **state)
     begin(&g, 3, 3);
     leave_behind(&g, 3);
     g.drop = stop_after_some;
-    for (int i = 0; i < 20 && rig_view(&g, 3).base == 0; i++) {
+    for (int i = 0; i < 20 && rig_view(&g, 3).base_index == 0; i++) {
         allowed = 5;
         rig_cut(&g, 3, false);
         rig_run(&g, 200);
         rig_cut(&g, 3, true);
         rig_run(&g, 1500);
     }
-    assert_true(rig_view(&g, 3).base > 0);
+    assert_true(rig_view(&g, 3).base_index > 0);
     assert_int_equal(g.disks[1].opened, 1);
     rig_done(&g);
 }
@@ -552,7 +552,7 @@ static void the_next_leader_sends_its_own_snapshot_at_once(void **state)
 static void run_until_checkpointing(struct rig *g, raft_id id)
 {
     for (int i = 0; i < 5000; i++) {
-        if (g->checkpointing[id] && g->checkpointing[id]->position.installed) {
+        if (g->checkpointing[id] && g->checkpointing[id]->position.is_from_snapshot) {
             return;
         }
         rig_run(g, 1);
@@ -574,8 +574,8 @@ static void a_crash_after_the_state_was_written(void **state)
     disk_checkpoint(&g.disks[3], g.checkpointing[3]);
     g.checkpoint_held[3] = false;
     rig_restart(&g, 3);
-    assert_int_equal(rig_view(&g, 3).commit, g.disks[3].mark.at.index);
-    assert_int_equal(rig_view(&g, 3).base, g.disks[3].mark.at.index);
+    assert_int_equal(rig_view(&g, 3).commit, g.disks[3].mark.log_point.index);
+    assert_int_equal(rig_view(&g, 3).base_index, g.disks[3].mark.log_point.index);
     rig_run(&g, 1500);
     assert_same_state(&g, 1, 3);
     rig_done(&g);
@@ -592,10 +592,10 @@ static void a_crash_before_the_state_was_written(void **state)
     g.checkpoint_held[3] = true;
     rig_cut(&g, 3, false);
     run_until_checkpointing(&g, 3);
-    raft_index had = rig_view(&g, 3).last;
+    raft_index had = rig_view(&g, 3).last_index;
     g.checkpoint_held[3] = false;
     rig_restart(&g, 3);
-    assert_int_equal(rig_view(&g, 3).last, had);
+    assert_int_equal(rig_view(&g, 3).last_index, had);
     rig_run(&g, 1500);
     assert_same_state(&g, 1, 3);
     rig_done(&g);
@@ -616,7 +616,7 @@ static void a_crash_before_the_log_was_reset(void **state)
     g.disk_held[3] = true;
     g.checkpoint_held[3] = false;
     rig_run(&g, 50);
-    assert_true(rig_view(&g, 3).base > g.disks[3].base.index);
+    assert_true(rig_view(&g, 3).base_index > g.disks[3].base.index);
     g.disk_held[3] = false;
     rig_restart(&g, 3);
     rig_run(&g, 1500);

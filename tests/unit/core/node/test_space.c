@@ -8,14 +8,14 @@ enum { MIB = 1 << 20, KEPT = MIB / 2 };
 
 static void set_room(struct rig *g, raft_id id, bool low, uint64_t log_reserve)
 {
-    const struct node_space room = {.low = low,
-                                    .path = "/data/log",
-                                    .free_bytes = 4321,
-                                    .reserve_bytes = log_reserve + MIB,
-                                    .log_reserve_bytes = log_reserve,
-                                    .log_kept_bytes = KEPT};
+    const struct node_disk_space room = {.low = low,
+                                         .path = "/data/log",
+                                         .free_bytes = 4321,
+                                         .reserve_bytes = log_reserve + MIB,
+                                         .log_reserve_bytes = log_reserve,
+                                         .log_emergency_bytes = KEPT};
 
-    node_begin(g->nodes[id], g->now, 0);
+    node_begin_turn(g->nodes[id], g->now, 0);
     node_set_space(g->nodes[id], &room);
     rig_run(g, 1);
 }
@@ -32,7 +32,7 @@ static struct blob *txn_of(const struct state_op *ops, uint32_t count, bool as_e
 
     if (as_else) {
         txn->compares_count = 1;
-        txn->compares[0] = (struct state_compare){.type = STATE_COMPARE_TERM, .number = 1};
+        txn->compares[0] = (struct state_compare){.type = STATE_COMPARE_TERM, .operand = 1};
         txn->else_count = count;
         memcpy(txn->else_ops, ops, count * sizeof *ops);
     } else {
@@ -48,7 +48,7 @@ static struct blob *txn_of(const struct state_op *ops, uint32_t count, bool as_e
 
 static void write_txn(struct rig *g, raft_id id, uint64_t token, struct blob *txn)
 {
-    node_begin(g->nodes[id], g->now, 0);
+    node_begin_turn(g->nodes[id], g->now, 0);
     node_write(g->nodes[id], token, txn, g->now + 5000);
     rig_run(g, 1);
 }
@@ -387,14 +387,14 @@ static void a_put_waits_if_the_pages_of_the_tail_may_fill_the_map(void **state)
     rig_init(&g, 1, 1);
     (void)rig_leader(&g);
     node_set_log_use(g.nodes[1], MAP_FULL - 5000, MAP);
-    node_set_space(g.nodes[1], &(struct node_space){.log_tail_bytes = 4000});
+    node_set_space(g.nodes[1], &(struct node_disk_space){.journal_only_bytes = 4000});
     write_txn(&g, 1, 1, txn_of(&put, 1, false));
     assert_code(rig_wait(&g, 1), 0);
-    node_set_space(g.nodes[1], &(struct node_space){.log_tail_bytes = 5000});
+    node_set_space(g.nodes[1], &(struct node_disk_space){.journal_only_bytes = 5000});
     write_txn(&g, 1, 2, txn_of(&put, 1, false));
     rig_run(&g, 1000);
     assert_null(rig_answer(&g, 2));
-    node_set_space(g.nodes[1], &(struct node_space){0});
+    node_set_space(g.nodes[1], &(struct node_disk_space){0});
     assert_code(rig_wait(&g, 2), 0);
     rig_done(&g);
 }

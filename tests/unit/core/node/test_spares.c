@@ -171,7 +171,7 @@ static void a_voter_that_hangs_and_accepts_connections_is_replaced(void **state)
     assert_roles(&g, LONG_MS, "vvvl");
     g.links[1][3].dial_at = UINT64_MAX;
     node_unreachable(g.nodes[1], 3, -RD_EUNREACHABLE, "no hello",
-                     (struct peer_dial_failure){.is_mute = true});
+                     (struct peer_dial_failure){.accepted_but_silent = true});
     assert_roles(&g, SOON_MS, "vvlv");
     rig_done(&g);
 }
@@ -412,9 +412,9 @@ static void a_removal_that_moves_locks_comes_first(void **state)
     struct rig g;
 
     grow(&g, 3, 2);
-    const struct state_op flag = leaving_flag_put(4, node_member_store(g.nodes[1], 4), 7, &key);
-    (void)succeeds(&g, submit(&g, 1, state_txn_of(NULL, &grant)));
-    (void)succeeds(&g, transact(&g, 1, state_txn_of(NULL, &flag)));
+    const struct state_op flag = leaving_flag_put_op(4, node_member_store(g.nodes[1], 4), 7, &key);
+    (void)succeeds(&g, submit(&g, 1, state_txn_encode_single(NULL, &grant)));
+    (void)succeeds(&g, transact(&g, 1, state_txn_encode_single(NULL, &flag)));
     rig_kill(&g, 3);
     assert_roles(&g, LONG_MS, "vvvll");
     rig_done(&g);
@@ -443,8 +443,8 @@ static void the_next_leader_finishes_the_swap(void **state)
     grow(&g, 5, 1);
     rig_kill(&g, 5);
     rig_run(&g, AFTER_MS - 500);
-    held_above =
-        rig_view(&g, 1).last + 2; /* the trial and the swap pass, and the promotion does not */
+    held_above = rig_view(&g, 1).last_index +
+                 2; /* the trial and the swap pass, and the promotion does not */
     g.drop = drop_memberships;
     assert_roles(&g, 1000, "vvvvlp");
     rig_kill(&g, 1);

@@ -14,7 +14,7 @@ static void a_leader_hands_over_before_it_stops(void **state)
     rig_write(&g, 2, 2, "k", "v", 5000);
     rig_retire(&g, 1, 5000);
     mono_ms since = g.now;
-    while (!node_is_retired(g.nodes[1])) {
+    while (!node_is_ready_to_exit(g.nodes[1])) {
         rig_run(&g, 1);
         assert_true(g.now < since + 200);
     }
@@ -38,11 +38,11 @@ static void a_follower_waits_for_its_open_requests(void **state)
     rig_write(&g, 2, 1, "k", "v", 5000);
     rig_retire(&g, 2, 3000);
     rig_run(&g, 300);
-    assert_false(node_is_retired(g.nodes[2]));
+    assert_false(node_is_ready_to_exit(g.nodes[2]));
     g.disk_held[1] = g.disk_held[3] = false;
     rig_run(&g, 20);
     assert_code(rig_answer(&g, 1), 0);
-    assert_true(node_is_retired(g.nodes[2]));
+    assert_true(node_is_ready_to_exit(g.nodes[2]));
     rig_kill(&g, 1);
     rig_run(&g, 3000);
     assert_int_equal(rig_view(&g, 2).state, RAFT_FOLLOWER); /* it no longer stands for election */
@@ -62,10 +62,10 @@ static void a_pending_change_delays_the_hand_over(void **state)
     rig_run(&g, 10);
     rig_retire(&g, 1, 5000);
     rig_run(&g, 100);
-    assert_false(node_is_retired(g.nodes[1]));
+    assert_false(node_is_ready_to_exit(g.nodes[1]));
     g.disk_held[2] = g.disk_held[3] = false;
     rig_run(&g, 200);
-    assert_true(node_is_retired(g.nodes[1]));
+    assert_true(node_is_ready_to_exit(g.nodes[1]));
     assert_int_equal(rig_leader(&g), 2);
     assert_int_equal(g.handovers[1].failed,
                      0); /* a temporary refusal is not reported as a failure */
@@ -98,11 +98,11 @@ static void the_last_voter_stops_at_once(void **state)
     learner.learner = true;
     assert_code(rig_do(&g, 1, &learner), 0);
     rig_retire(&g, 1, 5000);
-    assert_true(node_is_retired(g.nodes[1]));
+    assert_true(node_is_ready_to_exit(g.nodes[1]));
     rig_done(&g);
     rig_init(&g, 1, 0); /* in no cluster */
     rig_retire(&g, 1, 5000);
-    assert_true(node_is_retired(g.nodes[1]));
+    assert_true(node_is_ready_to_exit(g.nodes[1]));
     rig_done(&g);
 }
 

@@ -14,7 +14,7 @@ static uint32_t gap_of_sidecars(struct rig *g)
 
         for (raft_id id = 1; id <= g->count; id++) {
             claims += rig_public(g, id).is_leader;
-            node_claim_issued(g->nodes[id]);
+            node_record_issued_claim(g->nodes[id]);
         }
         assert_in_range(claims, 0, 1);
         gap_ms += claims == 0;
@@ -49,7 +49,7 @@ static void begin_to_wait(struct rig *g, mono_ms timeout)
 {
     const struct peer_change c = change_of(PEER_CHANGE_TRANSFER, 2);
 
-    node_claim_issued(g->nodes[1]);
+    node_record_issued_claim(g->nodes[1]);
     rig_change(g, 3, 900, &c, timeout);
     rig_run(g, 50);
 }
@@ -57,11 +57,11 @@ static void begin_to_wait(struct rig *g, mono_ms timeout)
 static void a_holder_gets_whole_claims_meanwhile(void **state)
 {
     struct rig *g = cluster(state, 3, 3);
-    struct node_public holder;
+    struct node_status holder;
 
     begin_to_wait(g, 10000);
     rig_run(g, 200);
-    node_public_for_holder(g->nodes[1], g->now, &holder);
+    node_status_for_holder(g->nodes[1], g->now, &holder);
     assert_in_range(rig_public(g, 1).lease_remaining_ms, 1, 150);
     assert_in_range(holder.lease_remaining_ms, 290, 400);
 }
@@ -111,24 +111,24 @@ static struct rig *begin_to_stop(void **state, mono_ms timeout, uint32_t grace_m
     struct rig *g = cluster(state, 3, 3);
     const struct peer_change c = {.kind = PEER_CHANGE_TRANSFER, .grace_ms = grace_ms};
 
-    node_set_grace(g->nodes[1], 20000);
+    node_set_holder_grace(g->nodes[1], 20000);
     rig_change(g, 3, 900, &c, timeout);
     rig_run(g, 10);
-    assert_true(node_stop_of_holders(g->nodes[1]).is_asked);
+    assert_true(node_holder_stop_request(g->nodes[1]).is_requested);
     return g;
 }
 
 static void the_command_waits_beyond_its_timeout_for_a_program(void **state)
 {
     struct rig *g = begin_to_stop(state, 2000, 90000);
-    struct node_public holder;
+    struct node_status holder;
 
     rig_run(g, 15000);
-    node_public_for_holder(g->nodes[1], g->now, &holder);
+    node_status_for_holder(g->nodes[1], g->now, &holder);
     assert_true(holder.is_leader);
     rig_write(g, 2, 901, "k", "v", 100);
     assert_code(rig_wait(g, 901), 0);
-    node_set_grace(g->nodes[1], 0);
+    node_set_holder_grace(g->nodes[1], 0);
     g->woken[1] = true;
     rig_run(g, 20);
     assert_code(rig_answer(g, 900), 0);
@@ -138,14 +138,17 @@ static void check_for(struct rig *g, struct application *app, int ms)
 {
     for (; ms > 0; ms -= 10) {
         rig_run(g, 10);
-        node_application_check(g->nodes[1], app);
+        node_application_end_if_hung(g->nodes[1], app);
     }
 }
 
 static void a_copy_that_waits_during_a_slow_stop_does_not_hang(void **state)
 {
     struct rig *g = begin_to_stop(state, 2000, 90000);
-    struct application waiting = {.is_exec = true, .name = "a", .grace_ms = 1, .asked_at = g->now},
+    struct application waiting = {.is_exec = true,
+                                  .name = "a",
+                                  .stop_grace_ms = 1,
+                                  .claim_requested_at = g->now},
                        holder = waiting;
 
     holder.name = "b";
@@ -153,29 +156,30 @@ static void a_copy_that_waits_during_a_slow_stop_does_not_hang(void **state)
     assert_int_equal(node_application_begin(g->nodes[1], &waiting), 0);
     assert_int_equal(node_application_begin(g->nodes[1], &holder), 0);
     check_for(g, &holder, 600);
-    assert_false(holder.is_present);
+    assert_false(holder.is_connected);
     check_for(g, &waiting, 4000);
-    assert_true(waiting.is_present);
+    assert_true(waiting.is_connected);
 }
 
 static void a_copy_that_has_waited_gets_its_time_after_a_failed_hand_over(void **state)
 {
     struct rig *g = cluster(state, 3, 3);
     const struct peer_change c = {.kind = PEER_CHANGE_TRANSFER, .id = 2, .grace_ms = 90000};
-    struct application waiting = {.is_exec = true, .grace_ms = 1, .asked_at = g->now};
+    struct application waiting = {
+        .is_exec = true, .stop_grace_ms = 1, .claim_requested_at = g->now};
 
-    node_set_grace(g->nodes[1], 20000);
+    node_set_holder_grace(g->nodes[1], 20000);
     rig_change(g, 3, 900, &c, 2000);
     assert_int_equal(node_application_begin(g->nodes[1], &waiting), 0);
     check_for(g, &waiting, 1000);
     rig_kill(g, 2);
-    for (int i = 0; i < 3000 && rig_view(g, 1).transfer; i++) {
+    for (int i = 0; i < 3000 && rig_view(g, 1).transfer_target; i++) {
         check_for(g, &waiting, 10);
     }
     check_for(g, &waiting, 400);
-    assert_true(rig_public(g, 1).is_leader && waiting.is_present);
+    assert_true(rig_public(g, 1).is_leader && waiting.is_connected);
     check_for(g, &waiting, 200);
-    assert_false(waiting.is_present);
+    assert_false(waiting.is_connected);
 }
 
 static void sidecars_work_during_a_slow_stop(void **state)
@@ -184,7 +188,7 @@ static void sidecars_work_during_a_slow_stop(void **state)
 
     assert_in_range(gap_of_sidecars(g), 380, 500);
     assert_int_equal(gap_of_sidecars(g), 0);
-    node_set_grace(g->nodes[1], 0);
+    node_set_holder_grace(g->nodes[1], 0);
     g->woken[1] = true;
     assert_in_range(gap_of_sidecars(g), 1, 15);
     assert_code(rig_answer(g, 900), 0);
@@ -194,9 +198,9 @@ static void a_holder_gets_nearly_whole_claims(void **state)
 {
     struct rig *g = cluster(state, 3, 3);
 
-    node_set_grace(g->nodes[1], 2000);
+    node_set_holder_grace(g->nodes[1], 2000);
     for (int i = 0; i < 50; i++) {
-        node_claim_held(g->nodes[1]);
+        node_record_holder_claim(g->nodes[1]);
         g->woken[1] = true;
         rig_run(g, 19);
         assert_in_range(rig_public(g, 1).lease_remaining_ms, 375, 400);
@@ -207,7 +211,8 @@ static void a_holder_gets_nearly_whole_claims(void **state)
  * and stops quickly if that is the leader. */
 static void a_hand_over_waits_for_the_first_rank(void **state)
 {
-    static const struct application_list only_a = {.is_set = true, .count = 1, .names = {"a"}};
+    static const struct application_list only_a = {
+        .is_configured = true, .count = 1, .names = {"a"}};
     static const struct {
         const char *name;
         enum application_rank rank, other;
@@ -235,21 +240,22 @@ static void a_hand_over_waits_for_the_first_rank(void **state)
         rig_grow(g, 3, 3);
         for (raft_id id = 1; id <= g->count; id++) {
             node_set_drained(g->nodes[id], false);
-            node_set_applications(g->nodes[id], &only_a);
+            node_set_expected_apps(g->nodes[id], &only_a);
             g->woken[id] = true;
         }
         assert_int_equal(node_application_begin(g->nodes[1], &own), 0);
         assert_int_equal(node_application_begin(g->nodes[table[i].other_on], &other), 0);
-        node_set_grace(g->nodes[1], 20000);
-        node_claim_issued(g->nodes[1]);
+        node_set_holder_grace(g->nodes[1], 20000);
+        node_record_issued_claim(g->nodes[1]);
         rig_change(g, 1, 900, &c, 10000);
         rig_run(g, 50);
-        assert_false(node_is_outranked(g->nodes[1], &own, has_rights));
+        assert_false(node_holder_is_outranked(g->nodes[1], &own, has_rights));
         rig_run(g, 400);
         if (table[i].other_on == 1) {
             node_application_end(g->nodes[1], &other, APPLICATION_STOPPED);
         }
-        assert_int_equal(node_is_outranked(g->nodes[1], &own, has_rights), table[i].is_outranked);
+        assert_int_equal(node_holder_is_outranked(g->nodes[1], &own, has_rights),
+                         table[i].is_outranked);
         rig_done(g);
     }
 }
@@ -263,14 +269,14 @@ static void a_stray_outranks_no_program(void **state)
 
     raft_view_get(node_raft(g->nodes[1]), &view);
     node_set_drained(g->nodes[1], false);
-    node_set_drained(g->nodes[view.transfer], false);
+    node_set_drained(g->nodes[view.transfer_target], false);
     assert_int_equal(node_application_begin(g->nodes[1], &own), 0);
-    assert_int_equal(node_application_begin(g->nodes[view.transfer], &stray), 0);
+    assert_int_equal(node_application_begin(g->nodes[view.transfer_target], &stray), 0);
     rig_run(g, 500);
-    assert_false(node_is_outranked(g->nodes[1], &own, false));
+    assert_false(node_holder_is_outranked(g->nodes[1], &own, false));
     assert_int_equal(node_application_begin(g->nodes[1], &second), 0);
     rig_run(g, 500);
-    assert_true(node_is_outranked(g->nodes[1], &own, false));
+    assert_true(node_holder_is_outranked(g->nodes[1], &own, false));
 }
 
 static void another_change_waits_for_that_program_too(void **state)
@@ -287,7 +293,7 @@ static void a_timeout_cuts_the_grace_short(void **state)
 {
     struct rig *g = begin_to_stop(state, 4000, 0);
 
-    assert_in_range(node_stop_of_holders(g->nodes[1]).time_ms, 2900, 3000);
+    assert_in_range(node_holder_stop_request(g->nodes[1]).time_limit_ms, 2900, 3000);
     assert_code(rig_wait(g, 900), 0);
 }
 
@@ -298,7 +304,7 @@ static void a_stop_of_raftd_cuts_it_short(void **state)
     rig_retire(g, 1, 5000);
     rig_run(g, 3900);
     assert_true(node_waits_to_hand_over(g->nodes[1]));
-    assert_true(node_stop_of_holders(g->nodes[1]).is_shutdown);
+    assert_true(node_holder_stop_request(g->nodes[1]).is_shutdown);
     rig_run(g, 200);
     assert_code(rig_answer(g, 900), 0);
 }
@@ -307,7 +313,7 @@ static void a_low_disk_does_not_wait_for_a_program(void **state)
 {
     struct rig *g = begin_to_stop(state, 2000, 90000);
 
-    node_set_space(g->nodes[1], &(struct node_space){.low = true, .path = "/"});
+    node_set_space(g->nodes[1], &(struct node_disk_space){.low = true, .path = "/"});
     rig_run(g, 200);
     assert_code(rig_answer(g, 900), 0);
 }
@@ -317,12 +323,12 @@ static void a_refused_hand_over_stops_nothing(void **state)
     struct rig *g = cluster(state, 3, 3);
     const struct peer_change c = change_of(PEER_CHANGE_TRANSFER, 2);
 
-    node_set_grace(g->nodes[1], 20000);
+    node_set_holder_grace(g->nodes[1], 20000);
     rig_kill(g, 2);
     rig_change(g, 1, 900, &c, 10000);
     while (!rig_answer(g, 900)) {
         rig_run(g, 1);
-        assert_false(node_stop_of_holders(g->nodes[1]).is_asked);
+        assert_false(node_holder_stop_request(g->nodes[1]).is_requested);
     }
     assert_code(rig_answer(g, 900), -RD_EUNREACHABLE);
 }
@@ -331,10 +337,10 @@ static void a_stop_without_a_successor_waits_for_the_program(void **state)
 {
     struct rig *g = cluster(state, 1, 1);
 
-    node_set_grace(g->nodes[1], 20000);
+    node_set_holder_grace(g->nodes[1], 20000);
     rig_retire(g, 1, 5000);
     rig_run(g, 4400);
-    assert_true(node_stop_of_holders(g->nodes[1]).is_asked);
+    assert_true(node_holder_stop_request(g->nodes[1]).is_requested);
     assert_true(node_waits_to_hand_over(g->nodes[1]));
     rig_run(g, 200);
     assert_false(node_waits_to_hand_over(g->nodes[1]));
@@ -345,7 +351,7 @@ static void a_stop_without_a_successor_waits_for_the_program(void **state)
 static bool is_commit_for_1(struct rig *g, raft_id from, raft_id to, const struct peer_msg *msg)
 {
     return from == 2 && to == 1 && msg->type == PEER_RAFT && msg->raft.type == RAFT_MSG_APPEND &&
-           msg->raft.commit == rig_view(g, 2).last;
+           msg->raft.commit == rig_view(g, 2).last_index;
 }
 
 static void a_second_hand_over_does_not_fail_the_first(void **state)
@@ -364,7 +370,7 @@ static void a_second_hand_over_does_not_fail_the_first(void **state)
         assert_null(rig_answer(g, 900));
         assert_code(rig_do(g, 2, &second), 0);
         assert_code(rig_wait(g, 900), 0);
-        assert_int_equal(rig_answer(g, 900)->change->to, 2);
+        assert_int_equal(rig_answer(g, 900)->change_reply->to, 2);
         rig_done(g);
     }
 }
@@ -391,7 +397,7 @@ static void the_member_in_maintenance_counts_as_down(void **state)
 
     assert_code(rig_do(g, 1, &move), 0);
     give_permit(g, 2, 3);
-    assert_int_equal(node_in_maintenance(g->nodes[1], &(struct permit){0}), 0);
+    assert_int_equal(node_maintenance_member(g->nodes[1], &(struct permit){0}), 0);
     give_permit(g, 2, 2);
     assert_code(rig_do(g, 1, &remove), -RD_EWOULD_LOSE_QUORUM);
     assert_code(rig_do(g, 1, &demote), -RD_EWOULD_LOSE_QUORUM);

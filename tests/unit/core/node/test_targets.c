@@ -25,8 +25,8 @@ static void a_step_down_passes_over_a_disk_that_has_just_hung(void **state)
         g.disk_held[2] = true;
         const struct node_answer *a = rig_do(&g, via, &step_down);
         assert_code(a, 0);
-        assert_int_equal(a->change->to, 3);
-        assert_int_equal(a->change->term, term + 1);
+        assert_int_equal(a->change_reply->to, 3);
+        assert_int_equal(a->change_reply->term, term + 1);
         assert_int_equal(g.handovers[1].failed, 0);
         rig_done(&g);
     }
@@ -87,7 +87,7 @@ static void a_target_with_all_entries_is_never_too_late(void **state)
         const struct node_answer *a = rig_wait(&g, 2);
         if (a->code) {
             char text[64];
-            unsigned last = (unsigned)rig_view(&g, 1).last;
+            unsigned last = (unsigned)rig_view(&g, 1).last_index;
 
             (void)snprintf(text, sizeof text, "has %u of %u entries", last - 1, last);
             assert_says(a, text);

@@ -19,16 +19,16 @@ static void a_follower_answers_after_its_own_apply(void **state)
                                submit(g, 2, put_of("b", 0))};
     succeeds(g, submit(g, 2, rig_put("c", "v"))); /* by the leader's reply */
     rig_run(g, 100);
-    assert_int_equal(state_keys(state_at(g, 1)), 4);
+    assert_int_equal(state_key_count(state_at(g, 1)), 4);
     for (size_t i = 0; i < 3; i++) {
         assert_null(rig_answer(g, tokens[i]));
     }
     g->drop = NULL;
-    const struct state_answer *found = succeeds(g, tokens[0])->results;
+    const struct state_answer *found = succeeds(g, tokens[0])->op_results;
     assert_int_equal(found->keys_count, 1);
-    assert_memory_equal(answer_key(found, 0).value, "old", 3);
-    assert_int_equal(succeeds(g, tokens[1])->results->steps_count, 1);
-    assert_null(succeeds(g, tokens[2])->results);
+    assert_memory_equal(answer_key_at(found, 0).value, "old", 3);
+    assert_int_equal(succeeds(g, tokens[1])->op_results->steps_count, 1);
+    assert_null(succeeds(g, tokens[2])->op_results);
 }
 
 static void only_the_origin_gets_the_commit_index_at_once(void **state)
@@ -36,7 +36,7 @@ static void only_the_origin_gets_the_commit_index_at_once(void **state)
     struct rig *g = cluster(state, 3, 3);
 
     for (int version = 2; version >= 1; version--) {
-        raft_index index = rig_view(g, 1).last + 1;
+        raft_index index = rig_view(g, 1).last_index + 1;
         uint64_t token = transact(g, 2, version == 2 ? put_of("k", 0) : rig_put("k", "v"));
         run_until(g, rig_view(g, 1).commit == index);
         assert_code(rig_answer(g, token), 0);
@@ -103,7 +103,7 @@ static void a_put_that_overtakes_a_revocation_ends_with_the_lease(void **state)
     uint64_t put = transact(g, 2, put_of("k", 1));
     assert_int_equal(succeeds(g, transact(g, 2, revocation_of(1)))->result.deleted, 1);
     succeeds(g, put);
-    assert_int_equal(state_keys(state_at(g, 1)), 0);
+    assert_int_equal(state_key_count(state_at(g, 1)), 0);
 }
 
 /* As a leader does during a hand-over. */
@@ -152,7 +152,7 @@ static struct blob *delete_of(uint8_t flags)
                                 .end = (const uint8_t *)"l",
                                 .end_size = 1};
 
-    return state_txn_of(NULL, &op);
+    return state_txn_encode_single(NULL, &op);
 }
 
 static void a_large_delete_has_parts_and_one_answer(void **state)
@@ -166,20 +166,20 @@ static void a_large_delete_has_parts_and_one_answer(void **state)
         succeeds(g, transact(g, 2, delete_of(STATE_IN_PARTS | STATE_PREVIOUS)));
     assert_int_equal(a->result.deleted, 20001);
     assert_int_equal(a->result.revision, revision + 3);
-    assert_int_equal(a->results->steps_count, 3);
-    assert_int_equal(a->results->keys_count, 20001);
-    assert_int_equal(state_keys(state_at(g, 2)), 0);
+    assert_int_equal(a->op_results->steps_count, 3);
+    assert_int_equal(a->op_results->keys_count, 20001);
+    assert_int_equal(state_key_count(state_at(g, 2)), 0);
 }
 
 /* Node 1 ends when it has applied the first part. */
 static uint64_t interrupt(struct rig *g, raft_id via, struct blob *txn)
 {
     put_keys(g, 10001);
-    raft_index first = rig_view(g, 1).last + 1;
+    raft_index first = rig_view(g, 1).last_index + 1;
     uint64_t token = submit(g, via, txn);
-    run_until(g, rig_view(g, 3).last == first);
+    run_until(g, rig_view(g, 3).last_index == first);
     g->drop = drop_all_appends;
-    run_until(g, state_keys(state_at(g, 1)) == 1);
+    run_until(g, state_key_count(state_at(g, 1)) == 1);
     rig_kill(g, 1);
     g->drop = NULL;
     return token;
@@ -239,11 +239,11 @@ static void a_late_part_spares_an_id_that_was_granted_again(void **state)
     put_keys(g, 10001);
     g->drop = drop_commit;
     uint64_t token = submit(g, 2, revocation_of(1));
-    run_until(g, state_leases(state_at(g, 1)) == 0);
+    run_until(g, state_lease_count(state_at(g, 1)) == 0);
     grant(g, 1);
     g->drop = NULL;
     succeeds(g, token);
-    assert_int_equal(state_leases(state_at(g, 2)), 1);
+    assert_int_equal(state_lease_count(state_at(g, 2)), 1);
 }
 
 static void a_large_lease_expires_in_parts(void **state)
@@ -251,10 +251,10 @@ static void a_large_lease_expires_in_parts(void **state)
     struct rig *g = cluster(state, 1, 1);
 
     put_keys(g, 20001);
-    raft_index last = rig_view(g, 1).last;
+    raft_index last = rig_view(g, 1).last_index;
     rig_run(g, TTL_MS);
     assert_int_equal(state_bytes(state_at(g, 1)), 0);
-    assert_int_equal(rig_view(g, 1).last, last + 3);
+    assert_int_equal(rig_view(g, 1).last_index, last + 3);
 }
 
 /* ---- Snapshots ---- */
@@ -262,12 +262,12 @@ static void a_large_lease_expires_in_parts(void **state)
 /* Node 2 is cut off, and then gets a snapshot. */
 static void catch_up(struct rig *g)
 {
-    raft_index last = rig_view(g, 2).last;
+    raft_index last = rig_view(g, 2).last_index;
 
     trim_log(g);
     rig_cut(g, 2, false);
-    run_until(g, state_index(state_at(g, 2)) == state_index(state_at(g, 1)));
-    assert_true(rig_view(g, 2).base > last);
+    run_until(g, state_applied_index(state_at(g, 2)) == state_applied_index(state_at(g, 1)));
+    assert_true(rig_view(g, 2).base_index > last);
 }
 
 static void a_snapshot_has_the_result_but_not_the_answer(void **state)
@@ -316,7 +316,7 @@ static void a_watch_survives_a_snapshot_unless_it_misses_a_change(void **state)
     struct watch_event event;
     uint64_t token, budget = 100;
 
-    succeeds(g, submit(g, 2, state_txn_of(NULL, NULL)));
+    succeeds(g, submit(g, 2, state_txn_encode_single(NULL, NULL)));
     struct watch_set *set = state_watches(state_at(g, 2));
     struct watch *w = watch_open(set, &wish);
     miss_puts(g, 0);
@@ -334,11 +334,11 @@ static void a_watch_survives_a_snapshot_unless_it_misses_a_change(void **state)
     rig_cut(g, 2, true);
     succeeds(g, submit(g, 1, put_of("k", 0)));
     succeeds(g, submit(g, 1, put_of("k", 0)));
-    node_compact(g->nodes[1], 8);
+    node_compact_history(g->nodes[1], 8);
     catch_up(g);
     assert_true(watch_take_ready(set, &token));
     assert_int_equal(watch_read(w, &budget, &event), WATCH_CANCELLED);
-    assert_int_equal(state_history(state_at(g, 2)).oldest, 8);
+    assert_int_equal(state_get_history_stats(state_at(g, 2)).oldest_revision, 8);
     watch_close(w);
 }
 

@@ -23,7 +23,7 @@ static uint64_t entries_left(const struct rig *g, raft_id id)
 {
     struct raft_view v = rig_view(g, id);
 
-    return v.last - v.base;
+    return v.last_index - v.base_index;
 }
 
 static void the_configured_number_of_entries_stays(void **state)
@@ -34,14 +34,15 @@ static void the_configured_number_of_entries_stays(void **state)
     rig_keep(64, 1 << 30, 1 << 30, 1000);
     rig_grow(&g, 1, 1);
     write_some(&g, 500, 10);
-    assert_int_equal(rig_view(&g, 1).base, 0); /* nothing is checkpointed, so nothing is deleted */
+    assert_int_equal(rig_view(&g, 1).base_index,
+                     0); /* nothing is checkpointed, so nothing is deleted */
     g.checkpoints = true;
     rig_run(&g, 200);
     assert_in_range(entries_left(&g, 1), 64, 64 + 4);
     write_some(&g, 200, 10);
     assert_in_range(entries_left(&g, 1), 64,
                     64 + 4 + 30); /* and the entries after the last checkpoint */
-    assert_int_equal(g.disks[1].base.index, rig_view(&g, 1).base);
+    assert_int_equal(g.disks[1].base.index, rig_view(&g, 1).base_index);
     rig_done(&g);
 }
 
@@ -68,10 +69,10 @@ static void entries_that_are_not_checkpointed_stay(void **state)
     rig_grow(&g, 1, 1);
     g.checkpoints = true;
     write_some(&g, 50, 10);
-    raft_index checkpointed = g.disks[1].mark.at.index;
+    raft_index checkpointed = g.disks[1].mark.log_point.index;
     g.checkpoint_fails[1] = true;
     write_some(&g, 100, 10);
-    assert_in_range(rig_view(&g, 1).base, 1, checkpointed);
+    assert_in_range(rig_view(&g, 1).base_index, 1, checkpointed);
     assert_true(entries_left(&g, 1) >= 100);
     rig_done(&g);
 }
@@ -87,15 +88,15 @@ static void a_damaged_entry_is_dropped_once_it_is_checkpointed(void **state)
         write_some(&g, 500, 10);
         rig_forget_answers(&g);
     }
-    node_drop_damaged(g.nodes[1], 2000);
+    node_report_damaged_entry(g.nodes[1], 2000);
     write_some(&g, 1, 10);
-    assert_int_equal(rig_view(&g, 1).base, 0);
+    assert_int_equal(rig_view(&g, 1).base_index, 0);
     g.checkpoints = true;
-    while (rig_view(&g, 1).base == 0 && g.now < 1000000) {
+    while (rig_view(&g, 1).base_index == 0 && g.now < 1000000) {
         rig_run(&g, 1);
     }
-    assert_true(rig_view(&g, 1).base > 2500);
-    assert_int_equal(rig_view(&g, 1).base, g.disks[1].mark.at.index);
+    assert_true(rig_view(&g, 1).base_index > 2500);
+    assert_int_equal(rig_view(&g, 1).base_index, g.disks[1].mark.log_point.index);
     write_some(&g, 10, 10);
     assert_true(entries_left(&g, 1) >= 10);
     rig_done(&g);
@@ -119,17 +120,17 @@ static void more_entries_stay_for_a_member_that_lags(void **state)
     g.checkpoints = true;
     write_some(&g, 50, 10);
     g.drop = no_appends_to_3;
-    raft_index had = rig_view(&g, 3).last;
+    raft_index had = rig_view(&g, 3).last_index;
     write_some(&g, 100, 10);
-    assert_in_range(rig_view(&g, 1).base, 1, had);     /* the leader keeps them for node 3 */
-    assert_in_range(entries_left(&g, 2), 16, 16 + 30); /* a follower does not */
+    assert_in_range(rig_view(&g, 1).base_index, 1, had); /* the leader keeps them for node 3 */
+    assert_in_range(entries_left(&g, 2), 16, 16 + 30);   /* a follower does not */
     assert_false(node_log_is_long(g.nodes[1]));
     write_some(&g, 200, 100);
-    assert_true(rig_view(&g, 1).base > had); /* above the limit */
+    assert_true(rig_view(&g, 1).base_index > had); /* above the limit */
     assert_in_range(entries_left(&g, 1), 16, 30 * 1024 / 164 + 30);
     g.drop = NULL;
     rig_run(&g, 3000);
-    assert_int_equal(rig_view(&g, 3).last, rig_view(&g, 1).last);
+    assert_int_equal(rig_view(&g, 3).last_index, rig_view(&g, 1).last_index);
     rig_done(&g);
 }
 
@@ -146,7 +147,7 @@ static void a_limited_number_stays_for_a_member_that_is_down(void **state)
     assert_in_range(entries_left(&g, 1), 16, 16 + 30);
     rig_cut(&g, 3, true);
     write_some(&g, 100, 10);
-    assert_in_range(rig_view(&g, 1).base, 1, rig_view(&g, 3).last);
+    assert_in_range(rig_view(&g, 1).base_index, 1, rig_view(&g, 3).last_index);
     write_some(&g, 100, 10);
     assert_in_range(entries_left(&g, 1), 116, 116 + 30);
     assert_in_range(entries_left(&g, 2), 16, 16 + 30);
@@ -167,9 +168,9 @@ static void a_log_near_its_limit_keeps_nothing_for_others(void **state)
     g.checkpoints = true;
     g.drop = no_appends_to_3;
     node_set_log_use(g.nodes[1], 600, 1000000);
-    raft_index had = rig_view(&g, 3).last;
+    raft_index had = rig_view(&g, 3).last_index;
     write_some(&g, 100, 10);
-    assert_in_range(rig_view(&g, 1).base, 0, had);
+    assert_in_range(rig_view(&g, 1).base_index, 0, had);
     node_set_log_use(g.nodes[1], 600000, 1000000);
     rig_run(&g, 300);
     assert_in_range(entries_left(&g, 1), 16, 16 + 30);
@@ -224,7 +225,7 @@ static void a_low_disk_keeps_nothing(void **state)
     g.checkpoints = true;
     write_some(&g, 100, 10);
     assert_true(entries_left(&g, 1) > 90);
-    node_set_space(g.nodes[1], &(struct node_space){.low = true, .path = "/"});
+    node_set_space(g.nodes[1], &(struct node_disk_space){.low = true, .path = "/"});
     rig_run(&g, 100);
     assert_in_range(entries_left(&g, 1), 0, 40); /* entries of the segment that is not full yet */
     rig_done(&g);
@@ -245,7 +246,7 @@ static bool note_acknowledgement(struct rig *g, raft_id from, raft_id to,
                 !msg->raft.reject && msg->raft.index >= late.wanted;
 
     if (acks && late.base == 0) {
-        late.base = rig_view(g, 2).base;
+        late.base = rig_view(g, 2).base_index;
     }
     return false;
 }
@@ -270,8 +271,8 @@ static void an_acknowledgement_does_not_wait_for_deletions(void **state)
     g.disk_held[2] = true;
     g.checkpoints = true;
     rig_run(&g, 100); /* the first step is being written */
-    assert_in_range(rig_view(&g, 2).base, 1, 3000);
-    late.wanted = rig_view(&g, 1).last + 1;
+    assert_in_range(rig_view(&g, 2).base_index, 1, 3000);
+    late.wanted = rig_view(&g, 1).last_index + 1;
     late.base = 0;
     g.drop = note_acknowledgement;
     rig_write(&g, 1, 999999, "k", "v", 5000);

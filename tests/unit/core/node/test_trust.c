@@ -28,7 +28,8 @@ static struct peer_hello outsider(const struct rig *g, raft_id id)
     node_hello_get(g->nodes[1], &hello);
     hello.id = id;
     hello.store = (struct uuid){{0xab, (uint8_t)id}};
-    hello.bindings[hello.bindings_count++] = (struct peer_binding){.id = id, .store = hello.store};
+    hello.store_bindings[hello.bindings_count++] =
+        (struct peer_store_binding){.id = id, .store = hello.store};
     return hello;
 }
 
@@ -36,16 +37,16 @@ static void greet(struct rig *g, raft_id to, const struct peer_hello *hello)
 {
     struct peer_refusal refusal;
 
-    node_begin(g->nodes[to], g->now, 0);
+    node_begin_turn(g->nodes[to], g->now, 0);
     assert_int_equal(node_hello_check(g->nodes[to], hello, &refusal), 0);
-    node_hello(g->nodes[to], hello);
+    node_on_hello(g->nodes[to], hello);
 }
 
 /* The hello of `by` lists the outsider `id`, or no longer does. */
 static void vouch(struct rig *g, raft_id to, struct peer_hello by, raft_id id, bool lists)
 {
-    by.bindings[by.bindings_count] =
-        (struct peer_binding){.id = id, .store = outsider(g, id).store};
+    by.store_bindings[by.bindings_count] =
+        (struct peer_store_binding){.id = id, .store = outsider(g, id).store};
     by.bindings_count += lists;
     greet(g, to, &by);
 }
@@ -61,12 +62,12 @@ static bool is_heard(struct rig *g, raft_id to, struct peer_hello hello, enum ra
                                     .to = to,
                                     .term = before.term + 5,
                                     .seq = 1,
-                                    .index = before.last,
+                                    .index = before.last_index,
                                     .log_term = before.last_term,
                                     .transfer = type == RAFT_MSG_VOTE}};
 
     greet(g, to, &hello);
-    assert_true(node_message(g->nodes[to], from, &msg));
+    assert_true(node_on_message(g->nodes[to], from, &msg));
     return rig_view(g, to).term != before.term;
 }
 
@@ -271,13 +272,13 @@ static void a_voter_whose_own_addition_was_lost_elects_the_new_member(void **sta
     struct rig g;
 
     add_in_vain(&g);
-    raft_index lost = rig_member(&g, 2, REMOVED)->session;
+    raft_index lost = rig_member(&g, 2, REMOVED)->added_at_index;
     rig_kill(&g, 2);
     rig_kill(&g, REMOVED);
     rig_run(&g, LONG_MS);
     change(&g, PEER_CHANGE_TRANSFER, 1);
     add_again(&g, REMOVED);
-    assert_true(rig_member(&g, 1, REMOVED)->session < lost);
+    assert_true(rig_member(&g, 1, REMOVED)->added_at_index < lost);
     lose_the_witnesses(&g);
     assert_recovers(&g);
 }
@@ -325,8 +326,8 @@ static void an_earlier_data_directory_replaces_no_addition(void **state)
     assert_true(rig_view(&g, 2).commit < hello.session);
     assert_int_equal(check_at_2(&g, &hello), -RD_EINVALID);
     hello = outsider(&g, 3); /* a voter, whose addition is committed */
-    hello.bindings[2].store = hello.store;
-    hello.session = rig_member(&g, 2, 3)->session;
+    hello.store_bindings[2].store = hello.store;
+    hello.session = rig_member(&g, 2, 3)->added_at_index;
     assert_int_equal(check_at_2(&g, &hello), -RD_EINVALID);
     rig_done(&g);
 }
@@ -358,7 +359,7 @@ static void a_removed_id_counts_only_with_a_later_addition_and_without_a_leader(
     hello.bindings_count--; /* it does not list itself */
     assert_false(is_heard(&g, 2, hello, RAFT_MSG_APPEND));
     hello = added_again(&g);
-    hello.bindings[1].id = UNKNOWN; /* it does not list node 2 */
+    hello.store_bindings[1].id = UNKNOWN; /* it does not list node 2 */
     assert_false(is_heard(&g, 2, hello, RAFT_MSG_APPEND));
     assert_true(is_heard(&g, 2, added_again(&g), RAFT_MSG_APPEND));
     rig_done(&g);
@@ -455,13 +456,14 @@ static void an_outsider_cannot_report_a_removal(void **state)
 
     start(&g);
     struct peer_hello hello = outsider(&g, REMOVED);
-    struct peer_refusal refusal = {.code = -RD_EREMOVED, .cluster = hello.cluster, .index = 99};
+    struct peer_refusal refusal = {
+        .code = -RD_EREMOVED, .cluster = hello.cluster, .removal_index = 99};
     rig_cut(&g, 2, true);
     rig_run(&g, LONG_MS);
     greet(&g, 2, &hello);
-    node_refused(g.nodes[2], REMOVED, &refusal);
+    node_on_peer_refusal(g.nodes[2], REMOVED, &refusal);
     assert_false(node_is_removed(g.nodes[2]));
-    node_refused(g.nodes[2], 3, &refusal);
+    node_on_peer_refusal(g.nodes[2], 3, &refusal);
     assert_true(node_is_removed(g.nodes[2]));
     rig_done(&g);
 }
@@ -475,9 +477,9 @@ static void an_outsider_renames_no_member(void **state)
     rig_kill(&g, 3);
     rig_run(&g, LONG_MS);
     struct peer_hello hello = outsider(&g, REMOVED);
-    assert_int_equal(hello.bindings[2].id, 3);
-    hello.bindings[2].name.incarnation += 5;
-    hello.bindings[2].name.text[0] = 'x';
+    assert_int_equal(hello.store_bindings[2].id, 3);
+    hello.store_bindings[2].name.incarnation += 5;
+    hello.store_bindings[2].name.text[0] = 'x';
     greet(&g, 2, &hello);
     rig_run(&g, LONG_MS);
     assert_string_equal(node_member_name(g.nodes[2], 3), "n3");
@@ -492,14 +494,14 @@ static void a_memory_of_promises_counts_when_a_member_lists_its_sender(void **st
 
     start(&g);
     struct peer_hello hello = outsider(&g, REMOVED);
-    assert_int_equal(hello.bindings[1].id, 2);
-    hello.bindings[1].promises = (struct peer_promises){.process = 1, .term = 50};
+    assert_int_equal(hello.store_bindings[1].id, 2);
+    hello.store_bindings[1].promises = (struct peer_promises){.process_nonce = 1, .term = 50};
     greet(&g, 2, &hello);
-    assert_int_equal(node_end(g.nodes[2])->fatal, 0);
+    assert_int_equal(node_end_turn(g.nodes[2])->fatal, 0);
     node_out_clear(g.nodes[2]);
     node_hello_get(g.nodes[3], &member);
     vouch(&g, 2, member, REMOVED, true);
-    assert_int_equal(node_end(g.nodes[2])->fatal, -RD_ECORRUPT);
+    assert_int_equal(node_end_turn(g.nodes[2])->fatal, -RD_ECORRUPT);
     rig_done(&g);
 }
 
@@ -511,11 +513,11 @@ static void a_node_that_starts_believes_any_memory(void **state)
 
     start(&g);
     struct peer_hello hello = outsider(&g, REMOVED);
-    hello.bindings[1].promises = (struct peer_promises){.process = 1, .term = 50};
+    hello.store_bindings[1].promises = (struct peer_promises){.process_nonce = 1, .term = 50};
     rig_cut(&g, 2, true);
     rig_restart(&g, 2);
     greet(&g, 2, &hello);
-    assert_int_equal(node_end(g.nodes[2])->fatal, -RD_ECORRUPT);
+    assert_int_equal(node_end_turn(g.nodes[2])->fatal, -RD_ECORRUPT);
     rig_done(&g);
 }
 

@@ -270,7 +270,7 @@ static void the_window_of_open_writes_is_limited(void **state)
     rig_init(&g, 1, 1);
     (void)rig_leader(&g);
     g.disk_held[1] = true;
-    node_begin(g.nodes[1], g.now, 0);
+    node_begin_turn(g.nodes[1], g.now, 0);
     for (uint64_t i = 1; i <= STATE_WINDOW_MAX; i++) {
         node_write(g.nodes[1], i, rig_put("k", "v"), g.now + 60000);
     }
@@ -320,10 +320,11 @@ static void a_stranger_cannot_write(void **state)
     raft_id leader = rig_leader(&g);
     struct peer_msg msg = {
         .type = PEER_FORWARD,
-        .forward = {.request = {.node = 99, .incarnation = 1, .seq = 1, .floor = 1},
-                    .txn = rig_put("k", "v")}};
-    node_begin(g.nodes[leader], g.now, 0);
-    node_message(g.nodes[leader], 99, &msg);
+        .forward = {
+            .request = {.origin_node = 99, .incarnation = 1, .seq = 1, .lowest_pending_seq = 1},
+            .txn = rig_put("k", "v")}};
+    node_begin_turn(g.nodes[leader], g.now, 0);
+    node_on_message(g.nodes[leader], 99, &msg);
     rig_run(&g, 300);
     assert_int_equal(state_revision(node_state(g.nodes[leader])), RIG_FIRST_REVISION);
     rig_done(&g);
@@ -340,19 +341,20 @@ static void a_transaction_of_a_later_version_is_not_logged(void **state)
     raft_id from = leader % 3 + 1;
     struct peer_msg msg = {
         .type = PEER_FORWARD,
-        .forward = {.request = {.node = from, .incarnation = 1, .seq = 9, .floor = 9},
-                    .session =
-                        membership_find(raft_membership(node_raft(g.nodes[leader])), from)->session,
-                    .txn = rig_put("k", "v")}};
-    raft_index last = rig_view(&g, leader).last;
+        .forward = {
+            .request = {.origin_node = from, .incarnation = 1, .seq = 9, .lowest_pending_seq = 9},
+            .origin_session =
+                membership_find(raft_membership(node_raft(g.nodes[leader])), from)->added_at_index,
+            .txn = rig_put("k", "v")}};
+    raft_index last = rig_view(&g, leader).last_index;
     msg.forward.txn->data[0] = STATE_LEVEL_MAX + 1;
-    node_begin(g.nodes[leader], g.now, 0);
-    node_message(g.nodes[leader], from, &msg);
-    const struct node_out *out = node_end(g.nodes[leader]);
+    node_begin_turn(g.nodes[leader], g.now, 0);
+    node_on_message(g.nodes[leader], from, &msg);
+    const struct node_out *out = node_end_turn(g.nodes[leader]);
     assert_int_equal(out->fatal, 0);
     assert_int_equal(out->sends[out->sends_count - 1].msg.type, PEER_FORWARD_REPLY);
     assert_int_equal(out->sends[out->sends_count - 1].msg.forward_reply.result.code, -RD_EINVALID);
-    assert_int_equal(rig_view(&g, leader).last, last);
+    assert_int_equal(rig_view(&g, leader).last_index, last);
     node_out_clear(g.nodes[leader]);
     rig_done(&g);
 }
@@ -407,7 +409,7 @@ static void stall(struct rig *g, raft_id id)
     g->disk_held[id] = true;
     rig_write(g, id, 1, "k", "v", 20000); /* in the commit that hangs */
     rig_run(g, 10);
-    node_begin(g->nodes[id], g->now, 0);
+    node_begin_turn(g->nodes[id], g->now, 0);
     node_set_disk_stalled(g->nodes[id], true);
 }
 
@@ -422,7 +424,7 @@ static void a_leader_with_a_hanging_disk_hands_over(void **state)
     raft_id leader = rig_leader(&g);
     raft_term term = rig_view(&g, leader).term;
     stall(&g, leader);
-    struct node_public p = rig_public(&g, leader);
+    struct node_status p = rig_public(&g, leader);
     assert_int_equal(p.state, NODE_HANDING_OVER);
     assert_false(p.is_leader);
     assert_non_null(strstr(p.reason, "disk: a log commit is overdue, hands over to n"));
@@ -444,14 +446,14 @@ static void a_leader_with_a_hanging_disk_steps_down_without_a_successor(void **s
     rig_init(&g, 1, 1);
     (void)rig_leader(&g);
     stall(&g, 1);
-    struct node_public p = rig_public(&g, 1);
+    struct node_status p = rig_public(&g, 1);
     assert_int_equal(p.state, NODE_FOLLOWER);
     assert_string_equal(p.reason, "disk: a log commit is overdue");
     rig_run(&g, 3000);
     assert_int_equal(rig_public(&g, 1).state, NODE_FOLLOWER);
     g.disk_held[1] = false;
     rig_run(&g, 1);
-    node_begin(g.nodes[1], g.now, 0);
+    node_begin_turn(g.nodes[1], g.now, 0);
     node_set_disk_stalled(g.nodes[1], false);
     assert_int_equal(rig_leader(&g), 1);
     rig_run(&g, 10);
@@ -461,7 +463,7 @@ static void a_leader_with_a_hanging_disk_steps_down_without_a_successor(void **s
 
 static void set_log_use(struct rig *g, raft_id id, uint64_t used)
 {
-    node_begin(g->nodes[id], g->now, 0);
+    node_begin_turn(g->nodes[id], g->now, 0);
     node_set_log_use(g->nodes[id], used, 1024 * 1024);
     rig_run(g, 1);
 }
@@ -531,12 +533,12 @@ static void a_refusal_by_the_quota_has_numbers(void **state)
         const struct node_answer *a = rig_wait(&g, token);
         assert_code(a, -RD_ENO_SPACE);
         assert_int_equal(a->result.actual, 2 * (BIG + 1 + STATE_KEY_COST));
-        assert_int_equal(a->quota, token == 2 ? quota : 0);
+        assert_int_equal(a->leader_quota_bytes, token == 2 ? quota : 0);
     }
     g.forwards_dropped = UINT32_MAX; /* it gets the entry instead of the reply */
     rig_write(&g, follower, 4, "m", big, 5000);
     assert_code(rig_wait(&g, 4), -RD_ENO_SPACE);
-    assert_int_equal(rig_answer(&g, 4)->quota, quota);
+    assert_int_equal(rig_answer(&g, 4)->leader_quota_bytes, quota);
     rig_done(&g);
     mem_free(big);
 }
@@ -557,13 +559,13 @@ static void writes_that_would_fill_the_log_are_refused(void **state)
     set_log_use(&g, 1, 100 * 1024);
     g.disk_held[1] = true;
     rig_write(&g, 1, 1, "a", big, 60000);
-    const raft_index first = rig_view(&g, 1).last;
+    const raft_index first = rig_view(&g, 1).last_index;
     rig_write(&g, 1, 2, "b", big, 60000);
     rig_write(&g, 1, 3, "c", bigger, 60000);
-    assert_int_equal(rig_view(&g, 1).last, first);
+    assert_int_equal(rig_view(&g, 1).last_index, first);
     assert_refused(&g, 3, "the log fills 9% of storage.map_size (1M), with this write 97%");
     rig_write(&g, 1, 4, "d", "v", 60000);
-    assert_int_equal(rig_view(&g, 1).last, first + 1);
+    assert_int_equal(rig_view(&g, 1).last_index, first + 1);
     g.disk_held[1] = false;
     rig_run(&g, 100);
     assert_int_equal(rig_answer(&g, 1)->code, 0);

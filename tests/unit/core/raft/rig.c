@@ -21,7 +21,7 @@ static uint32_t no_load(void *arg, raft_index first, uint32_t count_max, uint64_
 struct raft *rig_core(raft_id id)
 {
     struct raft_config config = {.id = id,
-                                 .store = {.bytes = {(uint8_t)id}},
+                                 .store_id = {.bytes = {(uint8_t)id}},
                                  .seed = id,
                                  .heartbeat_ms = 100,
                                  .election_timeout_ms = 500,
@@ -50,8 +50,9 @@ void rig_save(struct rig *g)
 {
     struct raft_save save;
 
-    while (raft_save_take(g->r, UINT64_MAX, &save)) {
-        struct raft_event e = {.type = RAFT_EV_PERSISTED, .persisted = {save.last, save.last_term}};
+    while (raft_take_next_save(g->r, UINT64_MAX, &save)) {
+        struct raft_event e = {.type = RAFT_EV_PERSISTED,
+                               .persisted = {save.last_index, save.last_term}};
         raft_save_done(&save);
         rig_step(g, &e);
     }
@@ -72,8 +73,8 @@ struct raft_membership *rig_voters(uint32_t count)
     for (raft_id id = 1; id <= count; id++) {
         struct raft_member one = {.id = id,
                                   .role = RAFT_VOTER,
-                                  .store = {.bytes = {(uint8_t)id}},
-                                  .session = 1,
+                                  .store_id = {.bytes = {(uint8_t)id}},
+                                  .added_at_index = 1,
                                   .address = "h:1"};
         membership_insert(m, &one);
     }
@@ -87,7 +88,7 @@ void rig_found(struct rig *g, uint32_t count)
     *g = (struct rig){.r = rig_core(1), .now = 1000};
     raft_start(g->r, g->now);
     rig_step(g, &(struct raft_event){.type = RAFT_EV_FOUND,
-                                     .found = {.cluster = &rig_cluster, .membership = m}});
+                                     .founding = {.cluster = &rig_cluster, .membership = m}});
     mem_free(m);
 }
 

@@ -15,7 +15,7 @@
 
 static struct raft_change change(enum raft_change_kind kind, raft_id id)
 {
-    struct raft_change c = {.kind = kind, .id = id, .store = {.bytes = {(uint8_t)id, 1}}};
+    struct raft_change c = {.kind = kind, .id = id, .store_id = {.bytes = {(uint8_t)id, 1}}};
 
     (void)snprintf(c.address, sizeof c.address, "n%u:1", id);
     return c;
@@ -28,7 +28,7 @@ static int ask(struct rig *g, enum raft_change_kind kind, raft_id id, bool force
 
     c.force = force;
     rig_step(g, &(struct raft_event){.type = RAFT_EV_CHANGE, .change = &c});
-    int code = g->fx.request_code;
+    int code = g->fx.request_error;
     assert_int_equal(raft_step(g->r, g->now, &(struct raft_event){.type = RAFT_EV_FLUSH}, &g->fx),
                      0);
     return code;
@@ -69,14 +69,14 @@ static void an_invalid_change_is_refused(void **state)
         change(RAFT_CHANGE_REMOVE, 0),       change(RAFT_CHANGE_ADD, 0),
         change(RAFT_CHANGE_ADD, 2),          change(RAFT_CHANGE_ADD, 2),
     };
-    memset(&bad[4].store, 0, sizeof bad[4].store);
+    memset(&bad[4].store_id, 0, sizeof bad[4].store_id);
     bad[5].address[0] = '\0';
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
         struct raft_event e = {.type = RAFT_EV_CHANGE, .change = &bad[i]};
         assert_int_equal(raft_step(g.r, g.now, &e, &g.fx), -RD_EINVALID);
     }
     raft_view_get(g.r, &after);
-    assert_int_equal(after.last, before.last);
+    assert_int_equal(after.last_index, before.last_index);
     assert_false(after.change_pending);
     rig_done(&g);
 }
@@ -114,7 +114,7 @@ static void members_have_a_limit(void **state)
         rig_save(&g);
     }
     assert_int_equal(ask(&g, RAFT_CHANGE_ADD, 100, false), -RD_ETOO_LARGE);
-    assert_int_equal(g.fx.refusal.numbers[0], RAFT_MEMBERS_MAX);
+    assert_int_equal(g.fx.refusal.text_arguments[0], RAFT_MEMBERS_MAX);
     const struct raft_membership *m = raft_membership(g.r);
     assert_int_equal(m->members_count, RAFT_MEMBERS_MAX);
     for (uint32_t i = 1; i < m->members_count; i++) {
@@ -127,9 +127,9 @@ static void assert_peer(const struct rig *g, raft_index match, mono_ms contact)
 {
     struct raft_peer_view peer;
 
-    assert_true(raft_peer_view(g->r, 2, &peer));
+    assert_true(raft_get_peer_view(g->r, 2, &peer));
     assert_int_equal(peer.match, match);
-    assert_int_equal(peer.contact, contact);
+    assert_int_equal(peer.last_reply_at, contact);
 }
 
 static void only_answers_of_the_current_session_count(void **state)
@@ -139,7 +139,7 @@ static void only_answers_of_the_current_session_count(void **state)
     struct rig g;
 
     rig_lead_alone(&g);
-    assert_false(raft_peer_view(g.r, 2, &peer));
+    assert_false(raft_get_peer_view(g.r, 2, &peer));
     assert_int_equal(ask(&g, RAFT_CHANGE_ADD, 2, false), 0);
     assert_peer(&g, 0, 0);
     assert_int_equal(messages_to(&g, 2), 1);
@@ -155,9 +155,9 @@ static void only_answers_of_the_current_session_count(void **state)
     assert_peer(&g, 0, 0);
     acknowledge(&g, 2, 5, 5);
     assert_peer(&g, 5, g.now);
-    assert_int_equal(ability_tally(g.r, raft_membership(g.r)).reachable, 1);
+    assert_int_equal(ability_count_voters(g.r, raft_membership(g.r)).reachable, 1);
     assert_int_equal(ask(&g, RAFT_CHANGE_PROMOTE, 2, false), 0);
-    assert_int_equal(ability_tally(g.r, raft_membership(g.r)).reachable, 2);
+    assert_int_equal(ability_count_voters(g.r, raft_membership(g.r)).reachable, 2);
     rig_done(&g);
 }
 

@@ -39,7 +39,7 @@ static void add(struct rlog *l, struct disk *d, raft_term term, const char *text
 
     e.data = blob_copy(text, strlen(text));
     rlog_append(l, &e);
-    e.chain = l->last_chain;
+    e.chain_hash = l->last_chain_hash;
     blob_unref(d->entries[e.index].data);
     d->entries[e.index] = e;
 }
@@ -71,7 +71,7 @@ static void terms_are_known_without_memory(void **state)
         add(&l, d, (raft_term)(1 + i / 100), "0123456789");
     }
     rlog_evict(&l, 300, 740); /* ten entries of 10 bytes, with their overhead */
-    assert_int_equal(l.cached, 10);
+    assert_int_equal(l.cached_count, 10);
     assert_int_equal(rlog_term(&l, 0), 0);
     assert_int_equal(rlog_term(&l, 1), 1);
     assert_int_equal(rlog_term(&l, 100), 1);
@@ -91,9 +91,9 @@ static void only_durable_entries_leave_memory(void **state)
         add(&l, d, 1, "0123456789");
     }
     rlog_evict(&l, 0, 0);
-    assert_int_equal(l.cached, 50);
+    assert_int_equal(l.cached_count, 50);
     rlog_evict(&l, 20, 0);
-    assert_int_equal(l.cached, 30);
+    assert_int_equal(l.cached_count, 30);
     assert_int_equal(l.cached_bytes, 30 * 74);
     rlog_done(&l);
 }
@@ -136,20 +136,20 @@ static void truncation_restores_the_older_chain_and_terms(void **state)
     for (int i = 0; i < 10; i++) {
         add(&l, d, 1, "a");
     }
-    uint64_t chain = l.last_chain;
+    uint64_t chain = l.last_chain_hash;
     add(&l, d, 2, "b");
     add(&l, d, 3, "c");
     rlog_truncate(&l, 11);
     assert_int_equal(l.last, 10);
     assert_int_equal(rlog_last_term(&l), 1);
-    assert_true(l.last_chain == chain);
+    assert_true(l.last_chain_hash == chain);
     rlog_evict(&l, 10, 0); /* memory is empty, so the chain comes from the disk */
     rlog_truncate(&l, 6);
     assert_int_equal(l.last, 5);
-    assert_true(l.last_chain == d->entries[5].chain);
+    assert_true(l.last_chain_hash == d->entries[5].chain_hash);
     rlog_truncate(&l, 1);
     assert_int_equal(l.last, 0);
-    assert_true(l.last_chain == 0);
+    assert_true(l.last_chain_hash == 0);
     rlog_done(&l);
 }
 
@@ -163,10 +163,10 @@ static void different_logs_have_different_chains(void **state)
     rlog_init(&b, disk_load, d);
     add(&a, d, 1, "x");
     add(&b, d, 1, "y");
-    assert_true(a.last_chain != b.last_chain);
+    assert_true(a.last_chain_hash != b.last_chain_hash);
     rlog_truncate(&b, 1);
     add(&b, d, 1, "x");
-    assert_true(a.last_chain == b.last_chain);
+    assert_true(a.last_chain_hash == b.last_chain_hash);
     rlog_done(&a);
     rlog_done(&b);
 }
@@ -198,12 +198,12 @@ static void the_ring_survives_many_wraps(void **state)
     for (raft_index i = 1; i <= 3000; i++) {
         add(&l, d, 1, "payload");
         rlog_evict(&l, i > 5 ? i - 5 : 0, 710);
-        assert_true(rlog_chain(&l, l.last) == l.last_chain);
+        assert_true(rlog_chain_hash_at(&l, l.last) == l.last_chain_hash);
         if (i % 7 == 0) {
             rlog_truncate(&l, l.last);
             add(&l, d, 1, "payload");
         }
-        assert_in_range(l.cached, 1, 11);
+        assert_in_range(l.cached_count, 1, 11);
     }
     assert_int_equal(l.ring_capacity, 64);
     rlog_done(&l);
@@ -211,10 +211,10 @@ static void the_ring_survives_many_wraps(void **state)
 
 /* ---- Where it begins ---- */
 
-static struct raft_point point_at(const struct disk *d, raft_index index)
+static struct raft_log_point point_at(const struct disk *d, raft_index index)
 {
-    return (struct raft_point){
-        .index = index, .term = d->entries[index].term, .chain = d->entries[index].chain};
+    return (struct raft_log_point){
+        .index = index, .term = d->entries[index].term, .chain_hash = d->entries[index].chain_hash};
 }
 
 /* Terms 1 1 1 3 3 5. */
@@ -233,11 +233,11 @@ static void assert_begins_after(const struct rlog *l, const struct disk *d, raft
     assert_int_equal(l->base.index, base);
     for (raft_index i = base; i <= l->last; i++) {
         assert_int_equal(rlog_term(l, i), i ? d->entries[i].term : 0);
-        assert_true(rlog_chain(l, i) == (i ? d->entries[i].chain : 0));
-        assert_true(rlog_holds(l, i, i ? d->entries[i].term : 0));
+        assert_true(rlog_chain_hash_at(l, i) == (i ? d->entries[i].chain_hash : 0));
+        assert_true(rlog_has_entry(l, i, i ? d->entries[i].term : 0));
     }
     assert_int_equal(rlog_term(l, 0), 0);
-    assert_true(rlog_chain(l, 0) == 0);
+    assert_true(rlog_chain_hash_at(l, 0) == 0);
     assert_int_equal(rlog_last_term(l), d->entries[l->last].term);
 }
 
@@ -248,7 +248,7 @@ static void trimming_keeps_later_entries(void **state)
 
     for (raft_index base = 1; base <= 6; base++) {
         for (uint64_t cache = 0; cache <= 6; cache++) {
-            struct raft_point p;
+            struct raft_log_point p;
             struct rlog l;
 
             add_six(&l, d);
@@ -257,10 +257,10 @@ static void trimming_keeps_later_entries(void **state)
             rlog_trim(&l, &p);
             assert_begins_after(&l, d, base);
             assert_int_equal(l.last, 6);
-            assert_true(l.cached <= 6 - base);
-            assert_false(rlog_holds(&l, base - 1, base > 1 ? d->entries[base - 1].term : 1));
-            assert_false(rlog_holds(&l, 7, 5));
-            assert_false(rlog_holds(&l, base, 2));
+            assert_true(l.cached_count <= 6 - base);
+            assert_false(rlog_has_entry(&l, base - 1, base > 1 ? d->entries[base - 1].term : 1));
+            assert_false(rlog_has_entry(&l, 7, 5));
+            assert_false(rlog_has_entry(&l, base, 2));
             add(&l, d, 7, "more");
             assert_begins_after(&l, d, base);
             rlog_done(&l);
@@ -275,7 +275,7 @@ static void trimming_in_two_steps_gives_the_same_log(void **state)
     struct rlog l;
 
     add_six(&l, d);
-    struct raft_point p = point_at(d, 2);
+    struct raft_log_point p = point_at(d, 2);
     rlog_trim(&l, &p);
     p = point_at(d, 4);
     rlog_trim(&l, &p);
@@ -288,7 +288,7 @@ static void trimming_in_two_steps_gives_the_same_log(void **state)
     rlog_truncate(&l, 5); /* down to the base */
     assert_int_equal(l.last, 4);
     assert_int_equal(rlog_last_term(&l), 3);
-    assert_true(l.last_chain == d->entries[4].chain);
+    assert_true(l.last_chain_hash == d->entries[4].chain_hash);
     add(&l, d, 9, "other");
     assert_begins_after(&l, d, 4);
     rlog_done(&l);
@@ -297,27 +297,27 @@ static void trimming_in_two_steps_gives_the_same_log(void **state)
 static void a_log_can_be_replaced(void **state)
 {
     struct disk *d = *state;
-    struct raft_point p = {.index = 100, .term = 4, .chain = 0xabc};
+    struct raft_log_point p = {.index = 100, .term = 4, .chain_hash = 0xabc};
     struct rlog l;
 
     add_six(&l, d);
     rlog_reset(&l, &p);
     assert_int_equal(l.last, 100);
-    assert_int_equal(l.cached, 0);
+    assert_int_equal(l.cached_count, 0);
     assert_int_equal(l.cached_bytes, 0);
     assert_int_equal(rlog_last_term(&l),
                      4); /* the term of the base, lower than that of the old log (trap 29) */
-    assert_true(l.last_chain == 0xabc);
-    assert_true(rlog_holds(&l, 100, 4));
-    assert_false(rlog_holds(&l, 6, 5));
-    assert_false(rlog_holds(&l, 101, 4));
+    assert_true(l.last_chain_hash == 0xabc);
+    assert_true(rlog_has_entry(&l, 100, 4));
+    assert_false(rlog_has_entry(&l, 6, 5));
+    assert_false(rlog_has_entry(&l, 101, 4));
     struct raft_entry e = {.index = 101, .term = 4, .type = RAFT_ENTRY_NOOP};
     rlog_append(&l, &e);
     assert_int_equal(rlog_term(&l, 101), 4);
-    assert_true(l.last_chain == raft_chain_after(0xabc, &e));
+    assert_true(l.last_chain_hash == raft_next_chain_hash(0xabc, &e));
     rlog_truncate(&l, 101);
     assert_int_equal(rlog_last_term(&l), 4);
-    assert_true(l.last_chain == 0xabc);
+    assert_true(l.last_chain_hash == 0xabc);
     rlog_done(&l);
 }
 
@@ -330,7 +330,7 @@ static void the_membership_of_the_base_is_kept(void **state)
     struct rlog l;
 
     add_six(&l, d);
-    struct raft_point p = point_at(d, 2);
+    struct raft_log_point p = point_at(d, 2);
     p.membership = first;
     rlog_trim(&l, &p);
     assert_int_equal(first->refs, 2);
@@ -355,7 +355,7 @@ static void agreement_ends_at_the_base(void **state)
     struct rlog l;
 
     add_six(&l, d);
-    struct raft_point p = point_at(d, 4);
+    struct raft_log_point p = point_at(d, 4);
     rlog_trim(&l, &p);
     assert_int_equal(rlog_last_possible_match(&l, 6, 5), 6);
     assert_int_equal(rlog_last_possible_match(&l, 6, 3), 5);

@@ -14,9 +14,9 @@
 
 static struct raft_member member(raft_id id, enum raft_role role)
 {
-    struct raft_member m = {.id = id, .role = role, .session = id * 10ULL};
+    struct raft_member m = {.id = id, .role = role, .added_at_index = id * 10ULL};
 
-    memset(m.store.bytes, (int)id, sizeof m.store.bytes);
+    memset(m.store_id.bytes, (int)id, sizeof m.store_id.bytes);
     (void)snprintf(m.address, sizeof m.address, "10.0.0.%u:7400", id);
     return m;
 }
@@ -32,8 +32,8 @@ static struct raft_membership *sample(void)
         membership_insert(m, &one);
     }
     m->tombstones_count = 1;
-    m->tombstones[0] = (struct raft_tombstone){.id = 7, .index = 42};
-    memset(m->tombstones[0].store.bytes, 7, 16);
+    m->tombstones[0] = (struct raft_tombstone){.id = 7, .removal_index = 42};
+    memset(m->tombstones[0].store_id.bytes, 7, 16);
     return m;
 }
 
@@ -45,13 +45,13 @@ static void members_are_ordered_by_id(void **state)
     for (uint32_t i = 1; i < m->members_count; i++) {
         assert_true(m->members[i - 1].id < m->members[i].id);
     }
-    assert_int_equal(membership_find(m, 3)->session, 30);
+    assert_int_equal(membership_find(m, 3)->added_at_index, 30);
     assert_null(membership_find(m, 2));
     assert_true(membership_is_voter(m, 5));
     assert_false(membership_is_voter(m, 9));
     assert_false(membership_is_voter(m, 7));
-    assert_int_equal(membership_tombstone(m, 7, NULL)->index, 42);
-    assert_null(membership_tombstone(m, 5, NULL));
+    assert_int_equal(membership_find_tombstone(m, 7, NULL)->removal_index, 42);
+    assert_null(membership_find_tombstone(m, 5, NULL));
     mem_free(m);
 }
 
@@ -62,7 +62,7 @@ static void a_quorum_is_more_than_half_of_the_voters(void **state)
     static const uint32_t quorum[] = {0, 1, 2, 2, 3, 3, 4, 4, 5, 5}; /* even clusters: n/2 + 1 */
 
     for (uint32_t voters = 0; voters < 10; voters++) {
-        assert_int_equal(membership_voters(m), voters);
+        assert_int_equal(membership_voter_count(m), voters);
         assert_int_equal(membership_quorum(m), quorum[voters]);
         struct raft_member one = member(voters + 1, RAFT_VOTER);
         membership_insert(m, &one);
@@ -90,7 +90,7 @@ static void bytes_are_stable(void **state)
 {
     (void)state;
     struct raft_membership *m = mem_zalloc(sizeof *m);
-    struct raft_member one = {.id = 1, .role = RAFT_VOTER, .session = 1, .address = "h:1"};
+    struct raft_member one = {.id = 1, .role = RAFT_VOTER, .added_at_index = 1, .address = "h:1"};
     static const uint8_t golden[] = {1, 1, 0,      /* version, counts */
                                      1, 0, 0,   0, /* id */
                                      2, 0,         /* voter, flags */
@@ -173,7 +173,7 @@ static struct raft_change change(enum raft_change_kind kind, raft_id id)
 {
     struct raft_change c = {.kind = kind, .id = id};
 
-    memset(c.store.bytes, (int)id, sizeof c.store.bytes);
+    memset(c.store_id.bytes, (int)id, sizeof c.store_id.bytes);
     (void)snprintf(c.address, sizeof c.address, "10.0.0.%u:7400", id);
     return c;
 }
@@ -211,14 +211,14 @@ static void an_added_member_is_a_learner_with_a_new_session(void **state)
     assert_int_equal(four->id, 4);
     assert_int_equal(four->role, RAFT_LEARNER);
     assert_true(four->auto_promote);
-    assert_int_equal(four->session, 50);
+    assert_int_equal(four->added_at_index, 50);
     assert_string_equal(four->address, "10.0.0.4:7400");
     assert_int_equal(m->index, 50);
     make(m, RAFT_CHANGE_ADD, 2, 51); /* added in any order */
     make(m, RAFT_CHANGE_ADD, 200, 52);
     assert_int_equal(m->members[1].id, 2);
     assert_int_equal(m->members[6].id, 200);
-    assert_int_equal(membership_voters(m), 3);
+    assert_int_equal(membership_voter_count(m), 3);
     mem_free(m);
 }
 
@@ -230,11 +230,11 @@ static void a_role_changes_and_nothing_else(void **state)
     make(m, RAFT_CHANGE_PROMOTE, 9, 60);
     assert_true(membership_is_voter(m, 9));
     assert_false(membership_find(m, 9)->auto_promote); /* the wish was carried out */
-    assert_int_equal(membership_find(m, 9)->session, 90);
+    assert_int_equal(membership_find(m, 9)->added_at_index, 90);
     make(m, RAFT_CHANGE_DEMOTE, 9, 61);
     assert_false(membership_is_voter(m, 9));
     assert_false(membership_find(m, 9)->auto_promote); /* it stays a learner */
-    assert_int_equal(membership_find(m, 9)->session, 90);
+    assert_int_equal(membership_find(m, 9)->added_at_index, 90);
     assert_int_equal(m->index, 61);
     assert_int_equal(m->members_count, 4);
     mem_free(m);
@@ -281,21 +281,21 @@ static void a_removed_member_leaves_a_tombstone(void **state)
     (void)state;
     struct raft_membership *m = sample(); /* with a tombstone of node 7 */
     struct raft_change again = change(RAFT_CHANGE_ADD, 3);
-    struct uuid first = again.store;
+    struct uuid first = again.store_id;
 
     make(m, RAFT_CHANGE_REMOVE, 3, 70);
     assert_null(membership_find(m, 3));
     assert_int_equal(m->members_count, 3);
     assert_int_equal(m->members[1].id, 5);
-    assert_int_equal(membership_tombstone(m, 3, NULL)->index, 70);
-    assert_int_equal(membership_tombstone(m, 7, NULL)->index, 42);
-    memset(again.store.bytes, 0x33, sizeof again.store.bytes);
+    assert_int_equal(membership_find_tombstone(m, 3, NULL)->removal_index, 70);
+    assert_int_equal(membership_find_tombstone(m, 7, NULL)->removal_index, 42);
+    memset(again.store_id.bytes, 0x33, sizeof again.store_id.bytes);
     membership_apply(m, &again, 71); /* the id comes back with another store */
     assert_non_null(membership_find(m, 3));
     make(m, RAFT_CHANGE_REMOVE, 3, 72);
-    assert_int_equal(membership_tombstone(m, 3, NULL)->index, 72); /* the newest */
-    assert_int_equal(membership_tombstone(m, 3, &first)->index, 70);
-    assert_int_equal(membership_tombstone(m, 3, &again.store)->index, 72);
+    assert_int_equal(membership_find_tombstone(m, 3, NULL)->removal_index, 72); /* the newest */
+    assert_int_equal(membership_find_tombstone(m, 3, &first)->removal_index, 70);
+    assert_int_equal(membership_find_tombstone(m, 3, &again.store_id)->removal_index, 72);
     mem_free(m);
 }
 
@@ -309,9 +309,9 @@ static void the_oldest_tombstone_is_forgotten(void **state)
         make(m, RAFT_CHANGE_REMOVE, id, id * 2ULL + 1);
     }
     assert_int_equal(m->tombstones_count, RAFT_TOMBSTONES_MAX);
-    assert_null(membership_tombstone(m, 7, NULL));
+    assert_null(membership_find_tombstone(m, 7, NULL));
     assert_int_equal(m->tombstones[0].id, 100);
-    assert_int_equal(m->tombstones[RAFT_TOMBSTONES_MAX - 1].index, 327);
+    assert_int_equal(m->tombstones[RAFT_TOMBSTONES_MAX - 1].removal_index, 327);
     mem_free(m);
 }
 
@@ -350,7 +350,7 @@ static void members_and_voters_are_limited(void **state)
             make(m, RAFT_CHANGE_PROMOTE, id, id);
         }
     }
-    assert_int_equal(membership_voters(m), RAFT_VOTERS_MAX);
+    assert_int_equal(membership_voter_count(m), RAFT_VOTERS_MAX);
     assert_int_equal(refusal(m, RAFT_CHANGE_ADD, 99), -RD_ETOO_LARGE);
     make(m, RAFT_CHANGE_REMOVE, 20, 40);
     assert_int_equal(refusal(m, RAFT_CHANGE_ADD, 99), 0);
@@ -444,15 +444,15 @@ static void check_form(const struct raft_membership *m)
     struct raft_membership *back = mem_zalloc(sizeof *back);
     struct blob *bytes = membership_encode(m);
 
-    assert_in_range(membership_voters(m), 1, RAFT_VOTERS_MAX);
+    assert_in_range(membership_voter_count(m), 1, RAFT_VOTERS_MAX);
     assert_true(m->tombstones_count <= RAFT_TOMBSTONES_MAX);
     for (uint32_t i = 0; i < m->members_count; i++) {
         assert_true(i == 0 || m->members[i - 1].id < m->members[i].id);
-        assert_true(m->members[i].session <= m->index);
+        assert_true(m->members[i].added_at_index <= m->index);
         assert_false(m->members[i].role == RAFT_VOTER && m->members[i].auto_promote);
     }
     for (uint32_t i = 1; i < m->tombstones_count; i++) {
-        assert_true(m->tombstones[i - 1].index < m->tombstones[i].index);
+        assert_true(m->tombstones[i - 1].removal_index < m->tombstones[i].removal_index);
     }
     assert_int_equal(membership_decode(bytes->data, bytes->size, m->index, back), 0);
     struct blob *again = membership_encode(back);

@@ -10,7 +10,7 @@
 
 enum { WINDOW = 4 };
 
-static const struct raft_member peer = {.id = 2, .role = RAFT_VOTER, .session = 1};
+static const struct raft_member peer = {.id = 2, .role = RAFT_VOTER, .added_at_index = 1};
 
 static void an_answer_at_the_probe_starts_the_pipeline(void **state)
 {
@@ -19,10 +19,10 @@ static void an_answer_at_the_probe_starts_the_pipeline(void **state)
 
     progress_init(&p, &peer, 11, WINDOW, 100);
     /* the answer to a heartbeat proves less than the probe */
-    assert_true(progress_acked(&p, 5, WINDOW, 101));
+    assert_true(progress_record_ack(&p, 5, WINDOW, 101));
     assert_int_equal(p.state, PROGRESS_PROBE);
     assert_int_equal(p.match, 5);
-    assert_true(progress_acked(&p, 10, WINDOW, 102));
+    assert_true(progress_record_ack(&p, 10, WINDOW, 102));
     assert_int_equal(p.state, PROGRESS_REPLICATE);
     assert_int_equal(p.next, 11);
     assert_int_equal(p.progressed_at, 102);
@@ -35,19 +35,19 @@ static void the_window_counts_unacknowledged_messages(void **state)
     struct progress p;
 
     progress_init(&p, &peer, 1, WINDOW, 0);
-    (void)progress_acked(&p, 0, WINDOW, 0);
+    (void)progress_record_ack(&p, 0, WINDOW, 0);
     for (raft_index i = 1; i <= WINDOW; i++) {
-        progress_sent(&p, i * 10, 100, WINDOW, 0);
+        progress_record_sent(&p, i * 10, 100, WINDOW, 0);
     }
     assert_int_equal(p.window_bytes, 400);
     assert_int_equal(p.next, 41);
-    assert_true(progress_acked(&p, 25, WINDOW, 1)); /* frees 10 and 20, not 30 */
+    assert_true(progress_record_ack(&p, 25, WINDOW, 1)); /* frees 10 and 20, not 30 */
     assert_int_equal(p.window_count, 2);
     assert_int_equal(p.window_bytes, 200);
-    progress_sent(&p, 50, 7, WINDOW, 0); /* wraps */
-    progress_sent(&p, 60, 7, WINDOW, 0);
+    progress_record_sent(&p, 50, 7, WINDOW, 0); /* wraps */
+    progress_record_sent(&p, 60, 7, WINDOW, 0);
     assert_int_equal(p.window_count, 4);
-    assert_true(progress_acked(&p, 60, WINDOW, 2));
+    assert_true(progress_record_ack(&p, 60, WINDOW, 2));
     assert_int_equal(p.window_count, 0);
     assert_int_equal(p.window_bytes, 0);
     progress_done(&p);
@@ -59,8 +59,8 @@ static void match_never_goes_back(void **state)
     struct progress p;
 
     progress_init(&p, &peer, 1, WINDOW, 0);
-    assert_true(progress_acked(&p, 30, WINDOW, 5));
-    assert_false(progress_acked(&p, 20, WINDOW, 6));
+    assert_true(progress_record_ack(&p, 30, WINDOW, 5));
+    assert_false(progress_record_ack(&p, 20, WINDOW, 6));
     assert_int_equal(p.match, 30);
     assert_int_equal(p.progressed_at, 5);
     assert_int_equal(p.next, 31);
@@ -73,9 +73,9 @@ static void probing_empties_the_window(void **state)
     struct progress p;
 
     progress_init(&p, &peer, 1, WINDOW, 0);
-    (void)progress_acked(&p, 8, WINDOW, 0);
-    progress_sent(&p, 20, 100, WINDOW, 0);
-    progress_probe(&p);
+    (void)progress_record_ack(&p, 8, WINDOW, 0);
+    progress_record_sent(&p, 20, 100, WINDOW, 0);
+    progress_start_probing(&p);
     assert_int_equal(p.state, PROGRESS_PROBE);
     assert_int_equal(p.next, 9);
     assert_int_equal(p.window_count, 0);
@@ -91,20 +91,20 @@ static void a_round_counts_from_its_beginning(void **state)
     struct progress p;
 
     progress_init(&p, &peer, 11, WINDOW, 100); /* the leader has ten entries */
-    (void)progress_acked(&p, 9, WINDOW, 150);
-    progress_round(&p, 20, 150);
-    assert_int_equal(p.had_all_at, 0); /* not yet */
-    (void)progress_acked(&p, 10, WINDOW, 200);
-    progress_round(&p, 30, 200); /* now it has thirty */
-    assert_int_equal(p.had_all_at, 100);
-    (void)progress_acked(&p, 29, WINDOW, 300);
-    progress_round(&p, 40, 300);
-    assert_int_equal(p.had_all_at, 100); /* the second round has not ended */
-    (void)progress_acked(&p, 40, WINDOW, 350);
-    progress_round(&p, 40, 350);
-    assert_int_equal(p.had_all_at, 200);
-    progress_round(&p, 40, 360); /* without writes each answer ends a round */
-    assert_int_equal(p.had_all_at, 350);
+    (void)progress_record_ack(&p, 9, WINDOW, 150);
+    progress_advance_catch_up(&p, 20, 150);
+    assert_int_equal(p.caught_up_as_of, 0); /* not yet */
+    (void)progress_record_ack(&p, 10, WINDOW, 200);
+    progress_advance_catch_up(&p, 30, 200); /* now it has thirty */
+    assert_int_equal(p.caught_up_as_of, 100);
+    (void)progress_record_ack(&p, 29, WINDOW, 300);
+    progress_advance_catch_up(&p, 40, 300);
+    assert_int_equal(p.caught_up_as_of, 100); /* the second round has not ended */
+    (void)progress_record_ack(&p, 40, WINDOW, 350);
+    progress_advance_catch_up(&p, 40, 350);
+    assert_int_equal(p.caught_up_as_of, 200);
+    progress_advance_catch_up(&p, 40, 360); /* without writes each answer ends a round */
+    assert_int_equal(p.caught_up_as_of, 350);
     progress_done(&p);
 }
 
@@ -115,15 +115,15 @@ static void probing_does_not_undo_a_round(void **state)
     struct progress p;
 
     progress_init(&p, &peer, 11, WINDOW, 100);
-    (void)progress_acked(&p, 10, WINDOW, 200);
-    progress_round(&p, 12, 200);
-    progress_probe(&p);
-    assert_int_equal(p.had_all_at, 100);
-    progress_round(&p, 12, 250); /* an answer without new entries */
-    assert_int_equal(p.had_all_at, 100);
-    (void)progress_acked(&p, 12, WINDOW, 260);
-    progress_round(&p, 12, 260);
-    assert_int_equal(p.had_all_at, 200);
+    (void)progress_record_ack(&p, 10, WINDOW, 200);
+    progress_advance_catch_up(&p, 12, 200);
+    progress_start_probing(&p);
+    assert_int_equal(p.caught_up_as_of, 100);
+    progress_advance_catch_up(&p, 12, 250); /* an answer without new entries */
+    assert_int_equal(p.caught_up_as_of, 100);
+    (void)progress_record_ack(&p, 12, WINDOW, 260);
+    progress_advance_catch_up(&p, 12, 260);
+    assert_int_equal(p.caught_up_as_of, 200);
     progress_done(&p);
 }
 

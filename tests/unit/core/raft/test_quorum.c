@@ -17,11 +17,11 @@ static void known_cases(void **state)
     uint64_t four[] = {4, 1, 3, 2};
     uint64_t same[] = {6, 6, 6, 6, 6};
 
-    assert_int_equal(quorum_of(one, 1, 1), 7);
-    assert_int_equal(quorum_of(two, 2, 2), 3);
-    assert_int_equal(quorum_of(three, 3, 2), 5);
-    assert_int_equal(quorum_of(four, 4, 3), 2);
-    assert_int_equal(quorum_of(same, 5, 3), 6);
+    assert_int_equal(quorum_select_value(one, 1, 1), 7);
+    assert_int_equal(quorum_select_value(two, 2, 2), 3);
+    assert_int_equal(quorum_select_value(three, 3, 2), 5);
+    assert_int_equal(quorum_select_value(four, 4, 3), 2);
+    assert_int_equal(quorum_select_value(same, 5, 3), 6);
 }
 
 static void the_result_equals_a_count_of_the_voters(void **state)
@@ -38,7 +38,7 @@ static void the_result_equals_a_count_of_the_voters(void **state)
         for (uint32_t i = 0; i < count; i++) {
             values[i] = sorted[i] = prng_range(&p, 0, 6);
         }
-        uint64_t reached = quorum_of(sorted, count, quorum);
+        uint64_t reached = quorum_select_value(sorted, count, quorum);
         uint32_t at_least = 0;
         uint32_t above = 0;
         for (uint32_t i = 0; i < count; i++) {

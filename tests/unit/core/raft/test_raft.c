@@ -26,7 +26,7 @@ static void proposals_are_appended_by_leaders_only(void **state)
     rig_done(&g);
     rig_lead_alone(&g);
     raft_view_get(g.r, &v);
-    assert_true(v.leader_committed);
+    assert_true(v.leader_has_committed);
     rig_step(&g, &propose);
     assert_int_equal(g.fx.propose_code, 0);
     assert_int_equal(g.fx.propose_index, 3);
@@ -52,8 +52,8 @@ static void invalid_events_change_nothing(void **state)
         {.type = RAFT_EV_PROPOSE},
         {.type = RAFT_EV_PROPOSE, .propose = {.data = huge}},
         {.type = RAFT_EV_PERSISTED},
-        {.type = RAFT_EV_FOUND, .found = {.cluster = &rig_cluster}},
-        {.type = RAFT_EV_ADOPT, .found = {.cluster = &rig_cluster}},
+        {.type = RAFT_EV_FOUND, .founding = {.cluster = &rig_cluster}},
+        {.type = RAFT_EV_ADOPT, .founding = {.cluster = &rig_cluster}},
         {.type = RAFT_EV_CHANGE},
     };
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
@@ -62,9 +62,9 @@ static void invalid_events_change_nothing(void **state)
     raft_view_get(g.r, &after);
     assert_int_equal(after.state, before.state);
     assert_int_equal(after.term, before.term);
-    assert_int_equal(after.last, before.last);
+    assert_int_equal(after.last_index, before.last_index);
     assert_int_equal(after.commit, before.commit);
-    assert_int_equal(after.saved, before.saved);
+    assert_int_equal(after.durable_index, before.durable_index);
     blob_unref(huge);
     rig_done(&g);
 }
@@ -82,11 +82,11 @@ static void saves_come_in_bounded_parts(void **state)
         rig_step(&g, &(struct raft_event){.type = RAFT_EV_PROPOSE, .propose = {.data = data}});
         blob_unref(data);
     }
-    assert_true(raft_save_take(g.r, 250, &save));
+    assert_true(raft_take_next_save(g.r, 250, &save));
     assert_int_equal(save.entries_count, 2);
-    assert_int_equal(save.first, 3);
-    assert_int_equal(save.last, 4);
-    assert_false(save.hard_set);
+    assert_int_equal(save.first_index, 3);
+    assert_int_equal(save.last_index, 4);
+    assert_false(save.has_new_hard_state);
     raft_save_done(&save);
     assert_true(raft_save_wanted(g.r));
     rig_done(&g);
@@ -133,7 +133,7 @@ static void messages_of_strangers_are_ignored(void **state)
     m.entries_count = 1;
     rig_step(&g, &e);
     raft_view_get(g.r, &v);
-    assert_int_equal(v.last, 1);
+    assert_int_equal(v.last_index, 1);
     rig_done(&g);
 }
 
@@ -164,11 +164,11 @@ static void a_restarted_voter_keeps_the_lease_it_granted(void **state)
         struct raft_save save;
         struct rig g = {.r = rig_core(1), .now = 1000};
 
-        raft_restore_hard(g.r, &rig_cluster, 7, 3, timeouts[i]);
+        raft_restore_hard_state(g.r, &rig_cluster, 7, 3, timeouts[i]);
         raft_start(g.r, g.now);
         assert_refuses_votes_for(&g, 9, timeouts[i]);
-        assert_true(raft_save_take(g.r, UINT64_MAX, &save));
-        assert_int_equal(save.loyal_ms, 500); /* the earlier lease has expired */
+        assert_true(raft_take_next_save(g.r, UINT64_MAX, &save));
+        assert_int_equal(save.restart_no_vote_ms, 500); /* the earlier lease has expired */
         raft_save_done(&save);
         rig_done(&g);
     }
@@ -181,12 +181,12 @@ static void a_longer_timeout_is_durable_before_it_is_acknowledged(void **state)
     struct raft_save save;
     struct rig g = {.r = rig_core(1), .now = 1000};
 
-    raft_restore_hard(g.r, &rig_cluster, 7, 0, 300);
+    raft_restore_hard_state(g.r, &rig_cluster, 7, 0, 300);
     raft_start(g.r, g.now);
     rig_hear(&g, heartbeat);
     assert_true(g.fx.msgs[0].after_save);
-    assert_true(raft_save_take(g.r, UINT64_MAX, &save));
-    assert_int_equal(save.loyal_ms, 500);
+    assert_true(raft_take_next_save(g.r, UINT64_MAX, &save));
+    assert_int_equal(save.restart_no_vote_ms, 500);
     raft_save_done(&save);
     rig_done(&g);
 }
@@ -329,7 +329,8 @@ static void a_node_without_data_accepts_any_term(void **state)
     struct raft_view v;
 
     raft_start(g.r, g.now);
-    rig_step(&g, &(struct raft_event){.type = RAFT_EV_ADOPT, .found = {.cluster = &rig_cluster}});
+    rig_step(&g,
+             &(struct raft_event){.type = RAFT_EV_ADOPT, .founding = {.cluster = &rig_cluster}});
     rig_save(&g);
     rig_hear(&g, append(RAFT_NUMBER_MAX + 1, there, there));
     rig_hear(&g, append(there, RAFT_NUMBER_MAX + 1, there));
@@ -347,7 +348,7 @@ static void a_node_without_data_accepts_any_term(void **state)
                              .index = there,
                              .log_term = there};
     rig_step(&g, &(struct raft_event){.type = RAFT_EV_MESSAGE, .message = &piece});
-    assert_ptr_equal(g.fx.snapshot, &piece);
+    assert_ptr_equal(g.fx.snapshot_msg, &piece);
     rig_hear(&g, append(there + RAFT_AHEAD_MAX + 1, there,
                         there)); /* now it has a term to compare with */
     raft_view_get(g.r, &v);
@@ -362,7 +363,7 @@ static void a_second_leader_in_one_term_stops_the_node(void **state)
 
     rig_lead(&g);
     rig_hear(&g, append(2, 1, 1));
-    assert_true(g.fx.diverged);
+    assert_true(g.fx.has_log_diverged);
     assert_int_equal(g.fx.msgs_count, 0);
     rig_done(&g);
 }

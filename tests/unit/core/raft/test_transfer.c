@@ -13,7 +13,7 @@
 static int ask(struct rig *g, raft_id target)
 {
     rig_step(g, &(struct raft_event){.type = RAFT_EV_TRANSFER, .transfer = {.target = target}});
-    int code = g->fx.request_code;
+    int code = g->fx.request_error;
     assert_int_equal(raft_step(g->r, g->now, &(struct raft_event){.type = RAFT_EV_FLUSH}, &g->fx),
                      0);
     return code;
@@ -60,8 +60,9 @@ static void the_remaining_time_of_claims_is_passed_on(void **state)
         struct rig g;
 
         rig_lead(&g);
-        raft_claim_issued(g.r, g.now + table[i].told);
-        raft_claim_issued(g.r, g.now + table[i].told / 2); /* an earlier end changes nothing */
+        raft_record_issued_claim(g.r, g.now + table[i].told);
+        raft_record_issued_claim(g.r,
+                                 g.now + table[i].told / 2); /* an earlier end changes nothing */
         g.now += table[i].later;
         assert_int_equal(ask(&g, 2), 0);
         assert_int_equal(sent(&g, RAFT_MSG_TIMEOUT_NOW).hold_ms, table[i].hold);
@@ -85,7 +86,7 @@ static mono_ms claims_after(const struct rig *g)
     struct raft_view v;
 
     raft_view_get(g->r, &v);
-    return v.claims_after;
+    return v.claims_allowed_at;
 }
 
 /* Only the old leader can shorten the wait, and only for this hand-over. It cannot prolong it. */
@@ -117,7 +118,7 @@ static void only_the_old_leader_shortens_the_wait(void **state)
                                            .hold_ms = table[i].hold});
             assert_int_equal(g.fx.msgs_count, 0);
             raft_view_get(g.r, &after);
-            assert_int_equal(after.claims_after, g.now + table[i].left);
+            assert_int_equal(after.claims_allowed_at, g.now + table[i].left);
             assert_int_equal(after.term, before.term);
             assert_int_equal(after.state, before.state);
         }
@@ -170,8 +171,8 @@ static void released_claims_shorten_the_wait(void **state)
         struct rig g;
 
         rig_lead(&g);
-        raft_claim_issued(g.r, table[i].told ? g.now + table[i].told : 0);
-        raft_claim_held(g.r, table[i].held ? g.now + table[i].held : 0);
+        raft_record_issued_claim(g.r, table[i].told ? g.now + table[i].told : 0);
+        raft_record_holder_claim(g.r, table[i].held ? g.now + table[i].held : 0);
         assert_int_equal(ask(&g, 2), 0);
         struct raft_msg given = sent(&g, RAFT_MSG_TIMEOUT_NOW);
         assert_int_equal(given.hold_ms, table[i].hold);
@@ -204,9 +205,9 @@ static void claims_released_before_a_hand_over_are_not_passed_on(void **state)
 
     rig_lead(&g);
     release(&g); /* nothing was held */
-    raft_claim_held(g.r, g.now + 400);
-    raft_claim_held(g.r, g.now + 200); /* an earlier end changes nothing */
-    raft_claim_issued(g.r, g.now + 100);
+    raft_record_holder_claim(g.r, g.now + 400);
+    raft_record_holder_claim(g.r, g.now + 200); /* an earlier end changes nothing */
+    raft_record_issued_claim(g.r, g.now + 100);
     release(&g);
     assert_int_equal(g.fx.msgs_count, 0);
     assert_int_equal(ask(&g, 2), 0);
@@ -236,7 +237,7 @@ static void a_hand_over_ends_once(void **state)
     raft_view_get(g.r, &v);
     assert_int_equal(v.state, RAFT_CANDIDATE);
     assert_int_equal(v.term, 3);
-    assert_int_equal(v.transfer, 0);
+    assert_int_equal(v.transfer_target, 0);
     rig_save(&g);
     assert_false(g.fx.transfer_ended);
     assert_int_equal(ask(&g, 2), -RD_ENOT_LEADER);

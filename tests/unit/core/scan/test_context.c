@@ -18,7 +18,7 @@ static void look(raft_id id)
     static struct lock_scan locks;
     const struct scan_input in = {.now = w.rig->now,
                                   .wall_ms = rig_wall_ms(w.rig),
-                                  .listed = &w.listed,
+                                  .configured_locks = &w.listed,
                                   .locks = &locks,
                                   .free_bytes = HEALTH_UNKNOWN,
                                   .reserve_bytes = HEALTH_UNKNOWN};
@@ -87,7 +87,7 @@ static void a_member_that_does_not_return_from_its_maintenance_is_listed(void **
 static void a_new_cluster_has_5_minutes_for_its_services(void **state)
 {
     open_cluster(state);
-    w.listed = (struct application_list){.is_set = true, .count = 1, .names = {"db"}};
+    w.listed = (struct application_list){.is_configured = true, .count = 1, .names = {"db"}};
     run(2 * MINUTE_MS);
     rig_kill(w.rig, 2);
     restart(2);
@@ -108,7 +108,7 @@ static void a_consequence_that_lasts_becomes_a_problem_of_its_own(void **state)
     rig_kill(w.rig, 3);
     run(20000);
     assert_all_list(1, PROBLEM_NO_QUORUM, SEVERITY_CRITICAL);
-    instance.start_ms = 10 * MINUTE_MS;
+    instance.start_timeout_ms = 10 * MINUTE_MS;
     node_application_set_starting(w.rig->nodes[1], &instance, true);
     restart(2);
     restart(3);

@@ -26,7 +26,7 @@ static void look(raft_id id)
     static struct scan_result seen;
     const struct scan_input in = {.now = w.rig->now,
                                   .wall_ms = rig_wall_ms(w.rig),
-                                  .listed = &w.listed,
+                                  .configured_locks = &w.listed,
                                   .locks = &locks,
                                   .free_bytes = HEALTH_UNKNOWN,
                                   .reserve_bytes = HEALTH_UNKNOWN};
@@ -134,13 +134,13 @@ static void come_as(raft_id id, struct application copy)
     w.copies[id].name = "a";
     w.copies[id].pid = copy.pid ? copy.pid : ++w.pids;
     assert_int_equal(node_application_begin(w.rig->nodes[id], &w.copies[id]), 0);
-    node_application_set_starting(w.rig->nodes[id], &w.copies[id], copy.start_ms > 0);
+    node_application_set_starting(w.rig->nodes[id], &w.copies[id], copy.start_timeout_ms > 0);
     w.rig->woken[id] = true;
 }
 
 static void come(raft_id id, uint32_t start_ms)
 {
-    come_as(id, (struct application){.is_exec = true, .start_ms = start_ms});
+    come_as(id, (struct application){.is_exec = true, .start_timeout_ms = start_ms});
 }
 
 static void go(raft_id id, enum application_end how)
@@ -176,11 +176,11 @@ static void the_failed_checks_are_a_part_of_the_delay(void **state)
 
 static void a_restart_by_an_operator_has_its_check_start(void **state)
 {
-    struct application_list listed = {.is_set = true, .count = 1, .names = {"a"}};
+    struct application_list listed = {.is_configured = true, .count = 1, .names = {"a"}};
 
     open_application(state, START_MS);
     for (raft_id id = 1; id <= NODES; id++) {
-        node_set_applications(w.rig->nodes[id], &listed);
+        node_set_expected_apps(w.rig->nodes[id], &listed);
     }
     go(1, APPLICATION_STOPPED);
     run(1000);
@@ -316,12 +316,13 @@ static void restart_in_an_outage(raft_id id)
     struct past_problem outage = {.code = PROBLEM_APPLICATION_DOWN,
                                   .severity = SEVERITY_CRITICAL,
                                   .subject = (char[]){"a"},
-                                  .since_ms = rig_wall_ms(w.rig) - 3600000,
-                                  .was_open = true};
+                                  .began_at_ms = rig_wall_ms(w.rig) - 3600000,
+                                  .was_ongoing_at_save = true};
 
     rig_kill(w.rig, id);
     restart(id);
-    problem_scan_resume(&w.surveys[id], &(struct past_problems){.items = &outage, .count = 1});
+    problem_scan_resume_outages(&w.surveys[id],
+                                &(struct past_problems){.items = &outage, .count = 1});
 }
 
 /* It ends when a copy is up, and the next start has its --check-start again. */
@@ -365,13 +366,13 @@ static void note(uint64_t lease, uint32_t flags)
     const struct status_record n = {.lease = lease,
                                     .flags = CANDIDATE_SERVICE | flags,
                                     .member = 1,
-                                    .name = cursor_over("a", 1)};
+                                    .lock_name = cursor_over("a", 1)};
     struct buf memory = BUF_INIT;
     struct state_txn txn;
 
     state_txn_init(&txn);
     status_record_put(state_at(w.rig, 1), &n, &memory, &txn);
-    apply(state_txn_blob(&txn));
+    apply(state_txn_to_blob(&txn));
     buf_done(&memory);
 }
 
@@ -381,12 +382,12 @@ static void enter(uint64_t lease, raft_id member)
 
     lock_queue_init(&contest, "a", 1, lease);
     contest.member = member;
-    apply(lock_queue_enter(&contest, NULL, 0, TTL_S));
+    apply(lock_queue_enter_txn(&contest, NULL, 0, TTL_S));
 }
 
 static void release(uint64_t lease, enum lock_end reason)
 {
-    apply(lock_end_txn(&(struct state_op){.type = STATE_OP_REVOKE, .lease = lease}, reason));
+    apply(lock_end_revoke_txn(&(struct state_op){.type = STATE_OP_REVOKE, .lease = lease}, reason));
 }
 
 /* The lease 1 holds a listed lock. */
@@ -394,7 +395,7 @@ static void open_lock(void **state)
 {
     open_cluster(state);
     enter(1, 1);
-    w.listed = (struct application_list){.is_set = true, .count = 1, .names = {"a"}};
+    w.listed = (struct application_list){.is_configured = true, .count = 1, .names = {"a"}};
     w.renewed = 1;
     run(15000);
 }
@@ -411,7 +412,7 @@ static void a_holder_that_stops_slowly_is_down_only_after_a_failure(void **state
 static void the_failed_checks_of_a_holder_are_a_part_of_the_delay(void **state)
 {
     const struct instance_facts facts = {
-        .has_ended = true, .failing_ms = 7000, .cause.code = CAUSE_CHECK_EXIT};
+        .has_ended = true, .check_failed_for_ms = 7000, .cause.code = CAUSE_CHECK_EXIT};
 
     open_lock(state);
     apply(lock_end_txn_with_facts(&(struct state_op){.type = STATE_OP_REVOKE, .lease = 1},
@@ -488,7 +489,7 @@ static void open_etcd_lock(void **state)
         (void)hand_over(w.rig, 1);
     }
     enter(1, 1);
-    w.listed = (struct application_list){.is_set = true, .count = 1, .names = {"a"}};
+    w.listed = (struct application_list){.is_configured = true, .count = 1, .names = {"a"}};
 }
 
 /* The new leader gives its lease another TTL. */
@@ -561,7 +562,7 @@ static void the_return_of_its_host_does_not_end_the_outage_of_a_holder(void **st
     open_cluster(state);
     lock_queue_init(&contest, "a", 1, 1);
     contest.member = 1;
-    apply(lock_queue_enter(&contest, NULL, 0, 10 * TTL_S));
+    apply(lock_queue_enter_txn(&contest, NULL, 0, 10 * TTL_S));
     note(1, 0);
     run(15000);
     rig_kill(w.rig, 1);
@@ -613,7 +614,7 @@ static void restart_application(void)
 /* The stream of a sidecar does not say why it ends. */
 static void run_sidecar_briefly(void)
 {
-    if (w.copies[1].is_present) {
+    if (w.copies[1].is_connected) {
         go(1, APPLICATION_STOPPED);
     }
     come_as(1, (struct application){.rank = APPLICATION_OTHER});
@@ -653,16 +654,17 @@ static void run_lock_briefly(void)
     w.listed.count = 0;
     w.renewed = 0;
     state_txn_init(&more);
-    status_record_put(
-        state_at(w.rig, 1),
-        &(struct status_record){
-            .lease = ++lease, .flags = CANDIDATE_SERVICE, .member = 1, .name = cursor_over("a", 1)},
-        &memory, &more);
+    status_record_put(state_at(w.rig, 1),
+                      &(struct status_record){.lease = ++lease,
+                                              .flags = CANDIDATE_SERVICE,
+                                              .member = 1,
+                                              .lock_name = cursor_over("a", 1)},
+                      &memory, &more);
     lock_queue_init(&contest, "a", 1, lease);
     contest.member = 1;
-    contest.yields = true;
+    contest.yields_when_asked = true;
     contest.extra_ops = &more;
-    apply(lock_queue_enter(&contest, NULL, 0, TTL_S));
+    apply(lock_queue_enter_txn(&contest, NULL, 0, TTL_S));
     buf_done(&memory);
     run(1000);
     release(lease, LOCK_END_RELEASED);

@@ -54,7 +54,7 @@ static inline void txn_if(struct state_txn *txn, enum state_compare_type type, c
     txn->compares[txn->compares_count++] = (struct state_compare){.type = type,
                                                                   .key = (const uint8_t *)key,
                                                                   .key_size = (uint16_t)strlen(key),
-                                                                  .number = number};
+                                                                  .operand = number};
 }
 
 /* Puts the next version of a key into a map that belongs to no state. */
@@ -105,10 +105,10 @@ static inline struct buf entry_encode(const struct request_id *id, uint64_t quot
                                       const struct state_txn *txn)
 {
     struct buf bytes = BUF_INIT, entry = BUF_INIT;
-    struct state_command c = {.quota = quota};
+    struct state_command c = {.quota_bytes = quota};
 
     if (id) {
-        c.request = *id;
+        c.request_id = *id;
     }
     if (state_txn_encode(txn, &bytes) != 0) {
         abort();

@@ -10,7 +10,7 @@ struct request_id draw_id(struct prng *p, struct origin *origins)
 {
     uint32_t node = (uint32_t)prng_range(p, 0, NODES + 1);
     struct origin *o = &origins[node];
-    struct request_id id = {.node = node};
+    struct request_id id = {.origin_node = node};
 
     if (prng_chance(p, 4000)) { /* the process restarts */
         *o = (struct origin){o->incarnation + 1, 0, 1};
@@ -25,20 +25,20 @@ struct request_id draw_id(struct prng *p, struct origin *origins)
     }
     id.incarnation = o->incarnation;
     id.seq = o->seq;
-    id.floor = o->floor;
+    id.lowest_pending_seq = o->floor;
     if (prng_chance(p, 150000)) { /* an earlier process, or the current one again */
         id.seq = o->seq - prng_range(p, 0, min_u64(o->seq, 60));
-        id.floor = prng_chance(p, 500000) ? o->floor : 1;
+        id.lowest_pending_seq = prng_chance(p, 500000) ? o->floor : 1;
         id.incarnation -= prng_chance(p, 50000) && id.incarnation > 1;
     }
     return id;
 }
 
-static struct span draw_prefix(struct prng *p, unsigned key)
+static struct key_span draw_prefix(struct prng *p, unsigned key)
 {
     static uint8_t ends[KEYS][3][STATE_KEY_MAX];
     uint16_t size = (uint16_t)prng_range(p, 0, names[key].size > 1 ? 3 : 2);
-    struct span span = span_of_prefix(names[key].bytes, size, ends[key][size]);
+    struct key_span span = span_of_prefix(names[key].bytes, size, ends[key][size]);
     const struct key_name *other = &names[prng_range(p, 0, KEYS)];
     const struct state_kv kv = {.key = other->bytes, .key_size = other->size};
 
@@ -47,21 +47,21 @@ static struct span draw_prefix(struct prng *p, unsigned key)
     return span;
 }
 
-struct span draw_span(struct prng *p)
+struct key_span draw_span(struct prng *p)
 {
     unsigned key = (unsigned)prng_range(p, 0, KEYS);
     const struct key_name *name = &names[key], *end = &names[prng_range(p, key / 2, KEYS)];
 
     switch (prng_range(p, 0, 6)) {
     case 0:
-        return (struct span){name->bytes, NULL, name->size, 0};
+        return (struct key_span){name->bytes, NULL, name->size, 0};
     case 1:
-        return (struct span){name->bytes, (const uint8_t *)"", name->size, 1};
+        return (struct key_span){name->bytes, (const uint8_t *)"", name->size, 1};
     case 2:
     case 3:
         return draw_prefix(p, key);
     default: /* it may end before it begins */
-        return (struct span){name->bytes, end->bytes, name->size, end->size};
+        return (struct key_span){name->bytes, end->bytes, name->size, end->size};
     }
 }
 
@@ -78,25 +78,25 @@ static bool uses(struct draw *d, uint32_t percent)
     return d->q.is_version_2 && prng_chance(d->p, percent * 10000);
 }
 
-static struct span key_or_span(struct draw *d, unsigned key, uint32_t percent)
+static struct key_span key_or_span(struct draw *d, unsigned key, uint32_t percent)
 {
     return uses(d, percent) ? draw_span(d->p)
-                            : (struct span){names[key].bytes, NULL, names[key].size, 0};
+                            : (struct key_span){names[key].bytes, NULL, names[key].size, 0};
 }
 
 static struct state_compare draw_compare(struct draw *d)
 {
     unsigned key = (unsigned)prng_range(d->p, 0, KEYS);
     const struct state_kv *kv = &d->m->now.keys[key];
-    struct span s = key_or_span(d, key, 25);
+    struct key_span s = key_or_span(d, key, 25);
     struct state_compare c = {
         .key = s.key, .end = s.end, .key_size = s.key_size, .end_size = s.end_size};
 
     c.type = (enum state_compare_type)prng_range(d->p, 1, d->q.is_version_2 ? 7 : 4);
     c.relation = uses(d, 50) ? (enum state_relation)prng_range(d->p, 0, 4) : STATE_EQUAL;
-    c.number = c.type == STATE_COMPARE_TERM ? d->q.term : model_number(kv, c.type);
+    c.operand = c.type == STATE_COMPARE_TERM ? d->q.term : model_number(kv, c.type);
     if (prng_chance(d->p, 150000)) {
-        c.number = prng_range(d->p, 0, 5) - 1;
+        c.operand = prng_range(d->p, 0, 5) - 1;
         kv = &d->m->now.keys[prng_range(d->p, 0, KEYS)];
     }
     if (c.type == STATE_COMPARE_VALUE) {
@@ -108,7 +108,7 @@ static struct state_compare draw_compare(struct draw *d)
 
 static struct state_op op_on_keys(struct draw *d, enum state_op_type type, uint32_t percent)
 {
-    struct span s = key_or_span(d, (unsigned)prng_range(d->p, 0, KEYS), percent);
+    struct key_span s = key_or_span(d, (unsigned)prng_range(d->p, 0, KEYS), percent);
 
     return (struct state_op){
         .type = type, .key = s.key, .end = s.end, .key_size = s.key_size, .end_size = s.end_size};
@@ -123,10 +123,10 @@ static struct state_op draw_range(struct draw *d)
     op.query.limit = uses(d, 50) ? prng_range(d->p, 1, 9) : 0;
     op.query.revision = uses(d, 20) ? d->m->revision : 0;
     op.query.revision = uses(d, d->only_reads ? 50 : 5) ? draw_revision(d) : op.query.revision;
-    op.query.mod_min = uses(d, 10) ? draw_revision(d) : 0;
-    op.query.mod_max = uses(d, 10) ? draw_revision(d) : 0;
-    op.query.create_min = uses(d, 10) ? draw_revision(d) : 0;
-    op.query.create_max = uses(d, 10) ? draw_revision(d) : 0;
+    op.query.min_mod_revision = uses(d, 10) ? draw_revision(d) : 0;
+    op.query.max_mod_revision = uses(d, 10) ? draw_revision(d) : 0;
+    op.query.min_create_revision = uses(d, 10) ? draw_revision(d) : 0;
+    op.query.max_create_revision = uses(d, 10) ? draw_revision(d) : 0;
     op.query.sort = prng_range(d->p, 0, STATE_BY_VALUE + 1);
     return op;
 }
@@ -155,8 +155,8 @@ static struct state_op draw_lease(struct draw *d)
 
     op.lease = prng_range(d->p, 1, LEASES + 1);
     op.ttl_s = prng_range(d->p, 1, STATE_TTL_MAX_S + 1);
-    uint64_t granted = d->m->now.leases[op.lease].granted;
-    op.granted_by = granted && uses(d, 50) ? prng_range(d->p, granted - 1, granted + 2) : 0;
+    uint64_t granted = d->m->now.leases[op.lease].grant_index;
+    op.max_grant_index = granted && uses(d, 50) ? prng_range(d->p, granted - 1, granted + 2) : 0;
     return op;
 }
 
@@ -183,7 +183,7 @@ static uint32_t draw_txn(struct draw *d, uint32_t depth)
     struct state_txn *txn = &d->q.txns[number];
 
     state_txn_init(txn);
-    txn->is_version_2 = depth == 1 && d->q.is_version_2;
+    txn->forces_version_2 = depth == 1 && d->q.is_version_2;
     while (txn->compares_count < LIST_MAX && prng_chance(d->p, 300000)) {
         txn->compares[txn->compares_count++] = draw_compare(d);
     }

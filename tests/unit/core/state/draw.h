@@ -17,7 +17,7 @@ struct draw {
 };
 
 struct request_id draw_id(struct prng *p, struct origin *origins);
-struct span draw_span(struct prng *p);
+struct key_span draw_span(struct prng *p);
 uint64_t draw_revision(struct draw *d); /* near the present one, or 0 */
 void draw_txns(struct draw *d);         /* in the version that d->q names */
 

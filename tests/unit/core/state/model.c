@@ -51,7 +51,7 @@ unsigned model_key_of(const uint8_t *key, size_t size)
     abort();
 }
 
-bool model_span_has(struct span span, const struct state_kv *kv)
+bool model_span_has(struct key_span span, const struct state_kv *kv)
 {
     if (!kv->key) {
         return false;
@@ -123,11 +123,11 @@ static bool holds(struct attempt *t, const struct state_compare *c)
         any = true;
         t->actual = model_number(kv, c->type);
         if (of_value ? !related(order, c->relation, 0)
-                     : !related((int64_t)t->actual, c->relation, (int64_t)c->number)) {
+                     : !related((int64_t)t->actual, c->relation, (int64_t)c->operand)) {
             return false;
         }
     }
-    return any || (!of_value && related((int64_t)t->actual, c->relation, (int64_t)c->number));
+    return any || (!of_value && related((int64_t)t->actual, c->relation, (int64_t)c->operand));
 }
 
 static int compares(struct attempt *t, const struct state_txn *txn)
@@ -194,7 +194,7 @@ static int delete_keys(struct attempt *t, const struct state_op *op, struct answ
         if (op->type == STATE_OP_REVOKE ? kv->lease == op->lease
                                         : model_span_has(SPAN_OF(op), kv)) {
             change(t, op, i, (struct state_kv){0});
-            step->count++;
+            step->matched_count++;
             t->deleted++;
         }
     }
@@ -210,7 +210,7 @@ static int change_lease(struct attempt *t, const struct state_op *op, struct ans
         *lease = (struct state_lease){op->lease, op->ttl_s, t->q->index, false};
         return old.id ? refuse(t, -RD_ELEASE_EXISTS, op->lease) : 0;
     }
-    if (!old.id || (op->granted_by && op->granted_by < old.granted)) {
+    if (!old.id || (op->max_grant_index && op->max_grant_index < old.grant_index)) {
         return refuse(t, -RD_ENO_LEASE, op->lease);
     }
     *lease = (struct state_lease){0};
@@ -233,7 +233,7 @@ static bool sorts_before(const struct state_op *op, const struct state_kv *a,
 
 static int range(struct attempt *t, const struct state_op *op, struct answer_step *step)
 {
-    const struct state_query *q = &op->query;
+    const struct state_range_query *q = &op->query;
     struct state_kv *found = &t->m->found[t->m->found_count];
     uint32_t count = 0;
 
@@ -248,10 +248,11 @@ static int range(struct attempt *t, const struct state_op *op, struct answer_ste
         if (!model_span_has(SPAN_OF(op), kv)) {
             continue;
         }
-        step->count++;
-        if (op->flags & STATE_COUNT_ONLY || kv->mod_revision < q->mod_min ||
-            kv->create_revision < q->create_min || (q->mod_max && kv->mod_revision > q->mod_max) ||
-            (q->create_max && kv->create_revision > q->create_max)) {
+        step->matched_count++;
+        if (op->flags & STATE_COUNT_ONLY || kv->mod_revision < q->min_mod_revision ||
+            kv->create_revision < q->min_create_revision ||
+            (q->max_mod_revision && kv->mod_revision > q->max_mod_revision) ||
+            (q->max_create_revision && kv->create_revision > q->max_create_revision)) {
             continue;
         }
         uint32_t at = count++;
@@ -260,8 +261,8 @@ static int range(struct attempt *t, const struct state_op *op, struct answer_ste
         }
         found[at] = *kv;
     }
-    step->more = q->limit && count > q->limit;
-    t->m->found_count += step->more ? (uint32_t)q->limit : count;
+    step->has_more_keys = q->limit && count > q->limit;
+    t->m->found_count += step->has_more_keys ? (uint32_t)q->limit : count;
     return 0;
 }
 
@@ -274,7 +275,8 @@ static int branch(struct attempt *t, const struct state_txn *txn, bool succeeded
         const struct state_op *op = succeeded ? &txn->ops[i] : &txn->else_ops[i];
         struct answer_step *step = &m->steps[m->steps_count++];
 
-        *step = (struct answer_step){.type = op->type, .depth = depth, .first = m->found_count};
+        *step = (struct answer_step){
+            .type = op->type, .nesting_depth = depth, .first_key_index = m->found_count};
         if (op->type == STATE_OP_TXN) {
             step->succeeded = compares(t, &t->q->txns[op->lease]) == 0;
             code = branch(t, &t->q->txns[op->lease], step->succeeded, depth + 1);
@@ -284,7 +286,7 @@ static int branch(struct attempt *t, const struct state_txn *txn, bool succeeded
                : op->type == STATE_OP_DELETE ? delete_keys(t, op, step)
                : op->type == STATE_OP_RANGE  ? range(t, op, step)
                                              : change_lease(t, op, step);
-        step->keys = m->found_count - step->first;
+        step->keys_count = m->found_count - step->first_key_index;
     }
     return code;
 }
@@ -329,13 +331,14 @@ struct state_result model_run(struct model *m, const struct model_request *q, ui
 /* True: `r` is already the answer. */
 static bool model_window(struct model *m, const struct request_id *id, struct state_result *r)
 {
-    struct model_origin *o = &m->origins[id->node];
+    struct model_origin *o = &m->origins[id->origin_node];
 
-    if (id->seq == 0 || (id->seq >= id->floor && id->seq - id->floor >= STATE_WINDOW_MAX)) {
+    if (id->seq == 0 || (id->seq >= id->lowest_pending_seq &&
+                         id->seq - id->lowest_pending_seq >= STATE_WINDOW_MAX)) {
         r->code = -RD_EINVALID;
         return true;
     }
-    if (id->incarnation < o->incarnation || id->seq < id->floor ||
+    if (id->incarnation < o->incarnation || id->seq < id->lowest_pending_seq ||
         (id->incarnation == o->incarnation && id->seq < o->floor)) {
         r->code = -RD_EUNKNOWN_OUTCOME;
         return true;
@@ -346,7 +349,7 @@ static bool model_window(struct model *m, const struct request_id *id, struct st
     for (unsigned i = 0; i < o->count; i++) {
         if (o->results[i].seq == id->seq) {
             *r = o->results[i].result;
-            r->repeated = true;
+            r->is_duplicate = true;
             return true;
         }
     }
@@ -356,14 +359,14 @@ static bool model_window(struct model *m, const struct request_id *id, struct st
 static void model_remember(struct model *m, const struct request_id *id,
                            const struct state_result *r)
 {
-    struct model_origin *o = &m->origins[id->node];
+    struct model_origin *o = &m->origins[id->origin_node];
 
     if (id->incarnation > o->incarnation) {
         o->incarnation = id->incarnation;
         o->floor = 0;
         o->count = 0;
     }
-    o->floor = max_u64(id->floor, o->floor);
+    o->floor = max_u64(id->lowest_pending_seq, o->floor);
     for (unsigned i = 0; i < o->count;) {
         if (o->results[i].seq < o->floor) {
             o->results[i] = o->results[--o->count];
@@ -383,7 +386,7 @@ struct state_result model_apply(struct model *m, const struct model_request *q)
     }
     struct state_result r = empty_result(m, q);
 
-    if (q->id.node == 0) {
+    if (q->id.origin_node == 0) {
         r = model_run(m, q, m->revision);
     } else if (!model_window(m, &q->id, &r)) {
         r = model_run(m, q, m->revision);

@@ -65,7 +65,7 @@ struct model {
 
 void names_make(struct prng *p);
 unsigned model_key_of(const uint8_t *key, size_t size);
-bool model_span_has(struct span span, const struct state_kv *kv);
+bool model_span_has(struct key_span span, const struct state_kv *kv);
 uint64_t model_number(const struct state_kv *kv, enum state_compare_type type);
 uint64_t model_cost(const struct state_kv *kv);
 uint64_t model_bytes(const struct model_data *d);

@@ -85,12 +85,12 @@ static void txn_decodes_golden_bytes(void **unused)
     assert_int_equal(txn->compares[0].type, STATE_COMPARE_MOD_REVISION);
     assert_int_equal(txn->compares[0].key_size, 3);
     assert_memory_equal(txn->compares[0].key, "key", 3);
-    assert_int_equal(txn->compares[0].number, 5);
+    assert_int_equal(txn->compares[0].operand, 5);
     assert_int_equal(txn->compares[1].type, STATE_COMPARE_VERSION);
-    assert_true(txn->compares[1].number == 0x123456789abcdef0U);
+    assert_true(txn->compares[1].operand == 0x123456789abcdef0U);
     assert_int_equal(txn->compares[2].type, STATE_COMPARE_TERM);
     assert_int_equal(txn->compares[2].key_size, 0);
-    assert_int_equal(txn->compares[2].number, 7);
+    assert_int_equal(txn->compares[2].operand, 7);
     assert_int_equal(txn->ops_count, 2);
     assert_int_equal(txn->ops[0].type, STATE_OP_PUT);
     assert_memory_equal(txn->ops[0].key, "a", 1);
@@ -304,12 +304,12 @@ static void txn_with_all_operations_round_trips(void **unused)
 
 static void command_bytes_are_stable(void **unused)
 {
-    struct state_command c = {.request = {.node = 0x01020304,
-                                          .incarnation = 0x1112131415161718U,
-                                          .seq = 0x2122232425262728U,
-                                          .floor = 0x3132333435363738U},
+    struct state_command c = {.request_id = {.origin_node = 0x01020304,
+                                             .incarnation = 0x1112131415161718U,
+                                             .seq = 0x2122232425262728U,
+                                             .lowest_pending_seq = 0x3132333435363738U},
                               .time_ms = 0x4142434445464748U,
-                              .quota = 0x5152535455565758U,
+                              .quota_bytes = 0x5152535455565758U,
                               .txn = (const uint8_t *)"txn",
                               .txn_size = 3};
     struct state_command back;
@@ -321,12 +321,12 @@ static void command_bytes_are_stable(void **unused)
     assert_int_equal(out.size, STATE_COMMAND_HEADER_SIZE + c.txn_size);
     assert_memory_equal(out.data, GOLDEN_COMMAND, out.size);
     assert_int_equal(state_command_decode(out.data, out.size, &back), 0);
-    assert_true(back.request.node == c.request.node);
-    assert_true(back.request.incarnation == c.request.incarnation);
-    assert_true(back.request.seq == c.request.seq);
-    assert_true(back.request.floor == c.request.floor);
+    assert_true(back.request_id.origin_node == c.request_id.origin_node);
+    assert_true(back.request_id.incarnation == c.request_id.incarnation);
+    assert_true(back.request_id.seq == c.request_id.seq);
+    assert_true(back.request_id.lowest_pending_seq == c.request_id.lowest_pending_seq);
     assert_true(back.time_ms == c.time_ms);
-    assert_true(back.quota == c.quota);
+    assert_true(back.quota_bytes == c.quota_bytes);
     assert_int_equal(back.txn_size, 3);
     assert_ptr_equal(back.txn, out.data + STATE_COMMAND_HEADER_SIZE);
     buf_done(&out);
@@ -335,7 +335,7 @@ static void command_bytes_are_stable(void **unused)
 static void command_refuses_truncated_and_unknown_bytes(void **unused)
 {
     uint8_t bytes[sizeof GOLDEN_COMMAND];
-    struct state_command c = {.quota = 99};
+    struct state_command c = {.quota_bytes = 99};
 
     (void)unused;
     for (size_t size = 0; size < STATE_COMMAND_HEADER_SIZE; size++) {
@@ -350,7 +350,7 @@ static void command_refuses_truncated_and_unknown_bytes(void **unused)
         bytes[at] = 0;
         assert_int_equal(state_command_decode(bytes, sizeof bytes, &c), -RD_EINVALID);
     }
-    assert_int_equal(c.quota, 99);
+    assert_int_equal(c.quota_bytes, 99);
     assert_int_equal(state_command_decode(NULL, 0, &c), -RD_EINVALID);
 }
 

@@ -22,10 +22,10 @@ static void the_history_survives_stops(void **unused)
     (void)unused;
     restart();
     tell_story();
-    const struct state_history before = state_history(world.state);
+    const struct state_history_stats before = state_get_history_stats(world.state);
     for (unsigned i = 0; i < 2; i++) {
         restart();
-        const struct state_history after = state_history(world.state);
+        const struct state_history_stats after = state_get_history_stats(world.state);
 
         assert_memory_equal(&before, &after, sizeof before);
         expect("", 1, STORY);
@@ -72,7 +72,7 @@ static void a_file_with_a_gap_is_refused(void **unused)
 
     struct state *behind = from_rows();
     change("b=1");
-    state_compact(world.state, revision());
+    state_compact_history(world.state, revision());
     save(SIZE_MAX);
     replace(behind);
     assert_false(load());
@@ -81,14 +81,15 @@ static void a_file_with_a_gap_is_refused(void **unused)
 
 static void a_file_of_other_data_is_refused(void **unused)
 {
-    const struct saved_owner others[] = {{.cluster = OWNER.cluster}, {.store = OWNER.store}};
+    const struct saved_history_owner others[] = {{.cluster_id = OWNER.cluster_id},
+                                                 {.store_id = OWNER.store_id}};
 
     change("a=1");
-    state_compact(world.state, change("b=1"));
+    state_compact_history(world.state, change("b=1"));
     save(SIZE_MAX);
     crash();
-    assert_non_null(saved_load(world.state, &others[0], file.data, file.size));
-    assert_non_null(saved_load(world.state, &others[1], file.data, file.size));
+    assert_non_null(saved_history_load(world.state, &others[0], file.data, file.size));
+    assert_non_null(saved_history_load(world.state, &others[1], file.data, file.size));
     world_done(&world);
     (void)setup(unused);
     change("a=other");
@@ -105,11 +106,11 @@ static uint64_t load_a_part(void)
         expect("", revision(), "-a b=2 ");
         return revision() + 1;
     }
-    uint64_t oldest = state_history(world.state).oldest;
+    uint64_t oldest = state_get_history_stats(world.state).oldest_revision;
     const char *from[] = {"a=1", "a=1", "a=2", "-b", "b=2"};
     const uint64_t changes[] = {10, 10, 8, 7, 2};
 
-    assert_int_equal(state_history(world.state).changes, changes[oldest - 1]);
+    assert_int_equal(state_get_history_stats(world.state).changes_count, changes[oldest - 1]);
     expect("", oldest, strstr(STORY, from[oldest - 1]));
     return oldest;
 }
@@ -170,9 +171,9 @@ static void an_unchanged_key_needs_no_history(void **unused)
     expect("b", put, "compacted");
     expect("", put + 1, "compacted");
     struct watch *w = watch_from("d", put + 1, false);
-    assert_int_equal(watch_revision(w), put);
+    assert_int_equal(watch_progress_revision(w), put);
     assert_string_equal(read_all(w), "");
-    assert_int_equal(watch_revision(w), revision());
+    assert_int_equal(watch_progress_revision(w), revision());
     change("-d");
     assert_string_equal(read_all(w), "-d<1 ");
 }
@@ -232,9 +233,9 @@ static void an_event_is_not_repeated_when_its_revision_is_dropped(void **unused)
     change("a=2 b=1");
     change("a=3");
     expect_event(w, 'a');
-    assert_int_equal(watch_revision(w), revision() - 1);
-    while (state_history(world.state).oldest < revision()) {
-        state_set_history_bytes(world.state, state_history(world.state).bytes - 1);
+    assert_int_equal(watch_progress_revision(w), revision() - 1);
+    while (state_get_history_stats(world.state).oldest_revision < revision()) {
+        state_set_history_limit(world.state, state_get_history_stats(world.state).bytes - 1);
     }
     assert_string_equal(read_all(w), "a=3<2 ");
 }
@@ -281,7 +282,7 @@ static void the_history_overflows_during_the_search(void **unused)
     struct watch *a = watch_from("a", start, false), *b = watch_from("b", start, false);
     assert_int_equal(watch_read(a, &(uint64_t){1}, &e), WATCH_LATER);
     assert_int_equal(watch_read(b, &(uint64_t){1}, &e), WATCH_LATER);
-    state_set_history_bytes(world.state, 0);
+    state_set_history_limit(world.state, 0);
     assert_string_equal(read_all(a), "compacted");
     assert_string_equal(read_all(b), "b=2<1 ");
 }
@@ -295,10 +296,10 @@ static void a_quiet_range_needs_no_history(void **unused)
     struct watch *open = watch_from("", start, false);
     change("X=2");
     change("X=3");
-    state_set_history_bytes(world.state, 0);
+    state_set_history_limit(world.state, 0);
     assert_string_equal(read_all(open), "");
     watch_close(open);
-    state_set_history_bytes(world.state, 1 << 20);
+    state_set_history_limit(world.state, 1 << 20);
     change("b=1");
     for (unsigned i = 0; i < 3; i++) {
         expect("", start, "b=1 ");
@@ -307,7 +308,7 @@ static void a_quiet_range_needs_no_history(void **unused)
         expect("", start - 2, "compacted");
         restart();
     }
-    state_set_history_bytes(world.state, 0);
+    state_set_history_limit(world.state, 0);
     change("-b");
     change("X=4");
     expect("", revision() - 2, "compacted");
@@ -320,7 +321,7 @@ static void a_quiet_range_needs_no_history(void **unused)
 static size_t end_of_summary(const uint8_t *at)
 {
     struct cursor in = cursor_over(at, file.size - (size_t)(at - file.data));
-    struct summary summary = summary_decode(&in);
+    struct change_summary summary = summary_decode(&in);
 
     summary_done(&summary);
     return file.size - in.left + sizeof(uint32_t);
@@ -330,9 +331,9 @@ static void the_summary_joins_the_file_or_is_dropped(void **unused)
 {
     (void)unused;
     change("a=1");
-    state_set_history_bytes(world.state, 0);
+    state_set_history_limit(world.state, 0);
     change("b=1");
-    state_set_history_bytes(world.state, 1 << 20);
+    state_set_history_limit(world.state, 1 << 20);
     change("-a -b");
     uint64_t start = change("c=1") + 1;
     change("X=1");
@@ -342,7 +343,7 @@ static void the_summary_joins_the_file_or_is_dropped(void **unused)
     save(150); /* the last two revisions */
     replace(behind);
     assert_true(load());
-    assert_int_equal(state_history(world.state).oldest, revision());
+    assert_int_equal(state_get_history_stats(world.state).oldest_revision, revision());
     expect("", start, "");
     expect("", start - 2, "compacted");
     expect("a", 1, "compacted");
@@ -385,14 +386,14 @@ static void an_outdated_or_damaged_summary_is_not_used(void **unused)
     for (size_t i = 0, end = end_of_summary(file.data + 2 * sizeof(uint64_t)); i < end; i++) {
         file.data[i] ^= 1;
         crash();
-        saved_restore(world.state, file.data, file.size, true);
+        saved_history_restore(world.state, file.data, file.size, true);
         expect("", start, "compacted");
         file.data[i] ^= 1;
     }
     change("a=1");
     change("1=3");
     crash();
-    saved_restore(world.state, file.data, file.size, true);
+    saved_history_restore(world.state, file.data, file.size, true);
     expect("", start, "compacted");
 }
 
@@ -419,13 +420,13 @@ static void no_watch_starts_below_a_compaction(void **unused)
     change("x=1");
     uint64_t compacted = change("x=2");
     change("x=3");
-    state_compact(world.state, compacted);
-    state_compact(world.state, compacted - 1);
+    state_compact_history(world.state, compacted);
+    state_compact_history(world.state, compacted - 1);
     expect("a", compacted - 1, "compacted");
     restart();
     expect("a", compacted - 1, "compacted");
     struct state *old = from_rows();
-    assert_null(saved_load(old, &OWNER, file.data, file.size));
+    assert_null(saved_history_load(old, &OWNER, file.data, file.size));
     change("x=4");
     crash();
     state_replace(world.state, old);
@@ -439,7 +440,7 @@ static void no_watch_passes_a_loss_of_entries(void **unused)
     (void)unused;
     uint64_t start = change("a=1") + 1;
     state_skip_entry(world.state, world.index = 5000, 1);
-    internal_record_loss(world.state, 1000, NULL);
+    internal_record_data_loss(world.state, 1000, NULL);
     state_skip_revisions(world.state, 1000 - revision(), NULL);
     change("x=1");
     change("x=2");

@@ -86,7 +86,7 @@ static void digest_sees_every_field(void **unused)
         kv.mod_revision += i == 5;
         kv.version += i == 6;
         kv_map_init(&m);
-        assert_int_equal(kv_restore(&m, &kv), 0);
+        assert_int_equal(kv_insert_copy(&m, &kv), 0);
         seen[i] = m.digest;
         kv_map_done(&m);
         for (int earlier = 0; earlier < i; earlier++) {
@@ -116,8 +116,8 @@ static void restore_refuses_a_second_key(void **unused)
 
     (void)unused;
     kv_map_init(&m);
-    assert_int_equal(kv_restore(&m, &kv), 0);
-    assert_int_equal(kv_restore(&m, &kv), -RD_ECORRUPT);
+    assert_int_equal(kv_insert_copy(&m, &kv), 0);
+    assert_int_equal(kv_insert_copy(&m, &kv), -RD_ECORRUPT);
     assert_int_equal(m.count, 1);
     kv_map_done(&m);
 }
@@ -217,20 +217,21 @@ static void many_keys_stay_in_order(void **unused)
 
 /* ---- What the map derives from its keys, compared with a walk over all of them ---- */
 
-static void check_span(const struct kv_map *m, const struct span *span)
+static void check_span(const struct kv_map *m, const struct key_span *span)
 {
     struct kv_item *oldest = NULL, *last = NULL;
     uint64_t count = 0;
 
-    for (struct kv_item *item = kv_first_in(m, span); item; item = kv_next_in(item, span)) {
-        assert_ptr_equal(kv_previous_in(item, span), last);
+    for (struct kv_item *item = kv_first_in_span(m, span); item;
+         item = kv_next_in_span(item, span)) {
+        assert_ptr_equal(kv_previous_in_span(item, span), last);
         oldest = oldest && oldest->create_revision <= item->create_revision ? oldest : item;
         last = item;
         count++;
     }
-    assert_int_equal(kv_count_in(m, span), count);
-    assert_ptr_equal(kv_oldest_in(m, span), oldest);
-    assert_ptr_equal(kv_last_in(m, span), last);
+    assert_int_equal(kv_count_in_span(m, span), count);
+    assert_ptr_equal(kv_oldest_in_span(m, span), oldest);
+    assert_ptr_equal(kv_last_in_span(m, span), last);
 }
 
 static bool is_in_line(const struct kv_item *item, const char *name)
@@ -244,7 +245,8 @@ static bool is_in_line(const struct kv_item *item, const char *name)
 /* False: the name has no contestant. */
 static bool check_line(const struct kv_map *m, const char *name, uint64_t revisions)
 {
-    const struct queue_index_head head = queue_index_from(&m->lock_queues, name, strlen(name));
+    const struct queue_index_head head =
+        queue_index_lower_bound(&m->lock_queues, name, strlen(name));
     const struct kv_item *ahead = NULL;
     uint64_t length = 0;
 
@@ -253,7 +255,7 @@ static bool check_line(const struct kv_map *m, const char *name, uint64_t revisi
             if (item->create_revision == revision && is_in_line(item, name)) {
                 assert_ptr_equal(queue_index_neighbour(&m->lock_queues, item, true), ahead);
                 assert_true(!ahead || queue_index_neighbour(&m->lock_queues, ahead, false) == item);
-                assert_true(ahead || item == head.first);
+                assert_true(ahead || item == head.first_candidate);
                 ahead = item;
                 length++;
             }
@@ -292,8 +294,8 @@ static void sums_and_lines_follow_the_keys(void **unused)
         }
         kv_unref(old);
         size = snprintf(end, sizeof end, "%s/%x", names[prng_range(&p, 0, NAMES)], step % 17);
-        check_span(&m, &(struct span){kv.key, (uint8_t *)end, kv.key_size, (uint16_t)size});
-        check_span(&m, &(struct span){kv.key, (const uint8_t *)"", kv.key_size, step % 2});
+        check_span(&m, &(struct key_span){kv.key, (uint8_t *)end, kv.key_size, (uint16_t)size});
+        check_span(&m, &(struct key_span){kv.key, (const uint8_t *)"", kv.key_size, step % 2});
         for (unsigned i = 0; step % 16 == 0 && i < NAMES; i++) {
             lines += check_line(&m, names[i], REVISIONS);
         }

@@ -102,7 +102,7 @@ static struct state_result read_with(struct state_op op)
 
     txn_then(request, op);
     nest(&bytes);
-    state_read(world.state, bytes.data, bytes.size, &r, answer);
+    state_run_read_txn(world.state, bytes.data, bytes.size, &r, answer);
     answer_free(answer);
     buf_done(&bytes);
     return r;
@@ -139,8 +139,8 @@ static int load(struct state *s, const struct state_rows *rows)
     const int err = load_rows(s, rows);
 
     return err ? err
-               : state_load_done(s, world.index, world.term, state_revision(world.state),
-                                 state_digest(world.state));
+               : state_finish_load(s, world.index, world.term, state_revision(world.state),
+                                   state_digest(world.state));
 }
 
 /* Rebuilds the state from its rows, which stay in world.rows. */
@@ -149,7 +149,7 @@ static void restart(void)
     struct state *s = state_new();
 
     state_rows_clear(&world.rows);
-    state_data_rows(world.state, &world.rows);
+    state_export_rows(world.state, &world.rows);
     assert_int_equal(load(s, &world.rows), 0);
     state_free(world.state);
     world.state = s;
@@ -208,7 +208,7 @@ static void an_operation_deletes_10000_keys(void **unused)
         fill(10000);
         struct state_result r = apply(with(ops[i / 2], i % 2 ? STATE_IN_PARTS : 0));
         assert_true(r.code == 0 && r.deleted == 10000 && r.actual == 0);
-        assert_int_equal(state_leases(world.state), i < 2);
+        assert_int_equal(state_lease_count(world.state), i < 2);
     }
     for (unsigned i = 0; i < 2; i++) {
         fill(10001);
@@ -216,7 +216,7 @@ static void an_operation_deletes_10000_keys(void **unused)
         struct state_result r = apply(with(ops[i], STATE_IN_PARTS));
         assert_true(r.code == 0 && r.deleted == 10000 && r.actual == 10000);
         restart();
-        assert_int_equal(state_lease(world.state, 7)->ended, i);
+        assert_int_equal(state_find_lease(world.state, 7)->is_revoked, i);
         assert_int_equal(apply(op_leased("k10000", 7)).code, i ? -RD_ENO_LEASE : 0);
         assert_int_equal(apply(op_lease(STATE_OP_GRANT, 7, 1)).code, -RD_ELEASE_EXISTS);
         r = apply(with(ops[i], STATE_IN_PARTS));
@@ -245,7 +245,7 @@ static void a_transaction_examines_100000_keys(void **unused)
     fill(1000);
     repeat(all, 99);
     assert_int_equal(apply(all).code, 0);
-    assert_int_equal(state_examined(world.state), 100000);
+    assert_int_equal(state_examined_key_count(world.state), 100000);
     repeat(all, 100);
     assert_too_large(apply(op_delete("k00000")), 100000);
     repeat(all, 99);
@@ -278,7 +278,7 @@ static void a_read_examines_only_what_it_may_return(void **unused)
         op.query = ranges[i / 2].query;
         op.query.revision = i % 2 * state_revision(world.state);
         assert_int_equal(read_with(op).code, 0);
-        assert_true(state_examined(world.state) <= 2);
+        assert_true(state_examined_key_count(world.state) <= 2);
         repeat(op, 99);
         assert_int_equal(apply(op).code, 0);
         repeat(op, 100);
@@ -289,7 +289,7 @@ static void a_read_examines_only_what_it_may_return(void **unused)
 static void assert_examines(struct state_op op, uint32_t keys)
 {
     assert_int_equal(read_with(op).code, 0);
-    assert_int_equal(state_examined(world.state), keys);
+    assert_int_equal(state_examined_key_count(world.state), keys);
 }
 
 static void a_key_that_a_read_passes_counts_a_quarter(void **unused)
@@ -299,9 +299,9 @@ static void a_key_that_a_read_passes_counts_a_quarter(void **unused)
     (void)unused;
     fill(1610);
     uint64_t revision = state_revision(world.state);
-    op.query = (struct state_query){.limit = 10, .sort = STATE_BY_MOD};
+    op.query = (struct state_range_query){.limit = 10, .sort = STATE_BY_MOD};
     assert_examines(op, 10 + 1600 / 4);
-    op.query = (struct state_query){.mod_min = revision - 9};
+    op.query = (struct state_range_query){.min_mod_revision = revision - 9};
     assert_examines(op, 10 + 1600 / 4);
 }
 
@@ -310,11 +310,11 @@ static void a_page_only_counts_the_later_changes_of_other_pages(void **unused)
     struct state_op op = op_from(STATE_OP_RANGE, "k");
 
     (void)unused;
-    state_set_history_bytes(world.state, UINT64_MAX);
+    state_set_history_limit(world.state, UINT64_MAX);
     fill(1600);
-    op.query = (struct state_query){.limit = 5, .revision = state_revision(world.state)};
+    op.query = (struct state_range_query){.limit = 5, .revision = state_revision(world.state)};
     fill(1600);
-    assert_true(read_with(op).code == 0 && state_examined(world.state) < 10 + 1600 / 16);
+    assert_true(read_with(op).code == 0 && state_examined_key_count(world.state) < 10 + 1600 / 16);
 }
 
 /* Otherwise a read could sort four times as many keys as an entry. */
@@ -325,7 +325,7 @@ static void a_key_that_displaces_another_counts_in_full(void **unused)
     (void)unused;
     fill(161);
     apply(op_put("k00000", "newest"));
-    op.query = (struct state_query){.limit = 1, .sort = STATE_BY_MOD};
+    op.query = (struct state_range_query){.limit = 1, .sort = STATE_BY_MOD};
     assert_examines(op, 161);
 }
 
@@ -338,11 +338,11 @@ static void the_answer_to_an_entry_counts_nothing(void **unused)
 
     (void)unused;
     fill(100);
-    op.query = (struct state_query){.limit = 1, .sort = STATE_BY_MOD};
+    op.query = (struct state_range_query){.limit = 1, .sort = STATE_BY_MOD};
     txn_then(request, with(op, STATE_DESCENDING));
     struct buf entry = entry_encode(NULL, world.quota, request);
     state_apply(world.state, ++world.index, world.term, entry.data, entry.size, &r, NULL, &answer);
-    assert_true(answer.keys_count == 1 && state_examined(world.state) == 100);
+    assert_true(answer.keys_count == 1 && state_examined_key_count(world.state) == 100);
     answer_done(&answer);
     buf_done(&entry);
 }
@@ -352,7 +352,7 @@ static void undone_changes_count_as_examined(void **unused)
     struct state_op op = op_from(STATE_OP_RANGE, "z");
 
     (void)unused;
-    state_set_history_bytes(world.state, UINT64_MAX);
+    state_set_history_limit(world.state, UINT64_MAX);
     fill(16 * 1000);
     op.query.revision = 1;
     repeat(op, 99);
@@ -393,7 +393,7 @@ static void ids_and_ttls_are_bounded(void **unused)
     assert_int_equal(apply(op_lease(STATE_OP_GRANT, id, ttl_s)).code, 0);
     assert_int_equal(apply(op_leased("k", id)).code, 0);
     restart();
-    assert_int_equal(state_lease_from(world.state, 2)->ttl_s, ttl_s);
+    assert_int_equal(state_lease_lower_bound(world.state, 2)->ttl_s, ttl_s);
     assert_int_equal(check(op_lease(STATE_OP_GRANT, 0, 1)), -RD_EINVALID);
     assert_int_equal(check(op_lease(STATE_OP_GRANT, 1, 0)), -RD_EINVALID);
     assert_int_equal(check(op_lease(STATE_OP_REVOKE, 0, 0)), -RD_EINVALID);
@@ -479,8 +479,8 @@ static void txn_bytes_are_stable(void **unused)
     txn_then(request, with(op_from(STATE_OP_RANGE, "r"), STATE_DESCENDING | STATE_COUNT_ONLY));
     txn_then(request, op_lease(STATE_OP_GRANT, 7, 60));
     txn_then(request, with(op_lease(STATE_OP_REVOKE, 7, 0), STATE_IN_PARTS));
-    request->ops[2].query = (struct state_query){1, 2, 3, 5, 6, 7, STATE_BY_VALUE};
-    request->ops[4].granted_by = 9;
+    request->ops[2].query = (struct state_range_query){1, 2, 3, 5, 6, 7, STATE_BY_VALUE};
+    request->ops[4].max_grant_index = 9;
     for (unsigned round = 0; round < 2; round++) { /* the second encodes what the first decoded */
         nest(&bytes);
         assert_int_equal(bytes.size, sizeof GOLDEN_TXN - 1);
@@ -512,8 +512,9 @@ static void rows_and_digest_are_stable(void **unused)
 
         assert_false(row->deleted);
         assert_true(row->key_size == golden->key_size && row->value_size == golden->value_size);
-        assert_memory_equal(world.rows.bytes.data + row->key_at, golden->key, row->key_size);
-        assert_memory_equal(world.rows.bytes.data + row->value_at, golden->value, row->value_size);
+        assert_memory_equal(world.rows.bytes.data + row->key_offset, golden->key, row->key_size);
+        assert_memory_equal(world.rows.bytes.data + row->value_offset, golden->value,
+                            row->value_size);
     }
     assert_int_equal(state_digest(world.state), GOLDEN_DIGEST);
 }
@@ -553,7 +554,7 @@ static void flipped_bits_and_missing_rows_are_found(void **unused)
         for (unsigned i = 1; i < 4; i++) {
             assert_int_equal(load_row(s, &GOLDEN_ROWS[(missing + i) % 4]), 0);
         }
-        assert_int_equal(state_load_done(s, 4, 1, 4, GOLDEN_DIGEST), -RD_ECORRUPT);
+        assert_int_equal(state_finish_load(s, 4, 1, 4, GOLDEN_DIGEST), -RD_ECORRUPT);
         state_free(s);
     }
 }
@@ -562,13 +563,13 @@ static void a_state_continues_in_another_cluster(void **unused)
 {
     (void)unused;
     make_golden_state();
-    state_forget_origins(world.state);
+    state_forget_all_requests(world.state);
     state_skip_revisions(world.state, 1000, NULL);
-    assert_int_equal(state_history(world.state).oldest, 1004);
+    assert_int_equal(state_get_history_stats(world.state).oldest_revision, 1004);
     restart();
     assert_int_equal(world.rows.count, 3); /* the new revision deleted nothing */
     assert_int_equal(state_level(world.state), 2);
-    assert_int_equal(state_history(world.state).changes, 0);
+    assert_int_equal(state_get_history_stats(world.state).changes_count, 0);
     struct state_result r = apply(op_lease(STATE_OP_REVOKE, 7, 0));
     assert_true(r.deleted == 1 && r.revision == 1005);
 }
@@ -578,21 +579,21 @@ static void compaction_drops_only_earlier_revisions(void **unused)
     struct state_op range = op_from(STATE_OP_RANGE, "a");
 
     (void)unused;
-    state_set_history_bytes(world.state, 1 << 20);
-    state_compact(world.state, apply(op_lease(STATE_OP_GRANT, 7, 10)).revision);
+    state_set_history_limit(world.state, 1 << 20);
+    state_compact_history(world.state, apply(op_lease(STATE_OP_GRANT, 7, 10)).revision);
     apply(op_put("a", "1"));
     uint64_t kept = apply(op_put("a", "2")).revision;
     apply(op_put("a", "3"));
     uint64_t digest = state_digest(world.state);
-    state_compact(world.state, kept);
-    state_compact(world.state, kept - 1);
-    assert_int_equal(state_history(world.state).changes, 2);
+    state_compact_history(world.state, kept);
+    state_compact_history(world.state, kept - 1);
+    assert_int_equal(state_get_history_stats(world.state).changes_count, 2);
     range.query.revision = kept;
     assert_int_equal(read_with(range).code, 0);
     range.query.revision--;
     assert_int_equal(read_with(range).code, -RD_ECOMPACTED);
-    state_compact(world.state, kept + 1);
-    assert_int_equal(state_history(world.state).changes, 1);
+    state_compact_history(world.state, kept + 1);
+    assert_int_equal(state_get_history_stats(world.state).changes_count, 1);
     assert_int_equal(state_digest(world.state), digest);
 }
 

@@ -43,7 +43,7 @@ static struct outcomes {
 
 static void count_result(const struct state_result *r)
 {
-    seen.repeated += r->repeated;
+    seen.repeated += r->is_duplicate;
     seen.done += r->code == 0 && r->succeeded;
     seen.other_branch += r->code == 0 && !r->succeeded;
     seen.conflict += r->code == -RD_ECONFLICT;
@@ -60,13 +60,13 @@ static void count_result(const struct state_result *r)
 
 static void count_step(const struct answer_step *step)
 {
-    seen.limited += step->more;
-    seen.previous += step->type != STATE_OP_RANGE && step->keys > 0;
-    seen.span_delete += step->type == STATE_OP_DELETE && step->count > 1;
+    seen.limited += step->has_more_keys;
+    seen.previous += step->type != STATE_OP_RANGE && step->keys_count > 0;
+    seen.span_delete += step->type == STATE_OP_DELETE && step->matched_count > 1;
     seen.grant += step->type == STATE_OP_GRANT;
-    seen.revoked_keys += step->type == STATE_OP_REVOKE && step->count > 1;
+    seen.revoked_keys += step->type == STATE_OP_REVOKE && step->matched_count > 1;
     seen.nested_else += step->type == STATE_OP_TXN && !step->succeeded;
-    seen.deepest += step->depth == STATE_DEPTH_MAX;
+    seen.deepest += step->nesting_depth == STATE_DEPTH_MAX;
 }
 
 /* ---- What a store would hold ---- */
@@ -102,7 +102,7 @@ static void kept_take(struct kept *k, const struct state_rows *rows)
 {
     for (uint32_t i = 0; i < rows->count; i++) {
         const struct state_row *row = &rows->rows[i];
-        const uint8_t *key = rows->bytes.data + row->key_at;
+        const uint8_t *key = rows->bytes.data + row->key_offset;
         unsigned at = kept_place(key, row->key_size);
 
         assert_true(at < ROWS_MAX);
@@ -119,7 +119,7 @@ static void kept_take(struct kept *k, const struct state_rows *rows)
         k->rows[at].key_size = row->key_size;
         k->rows[at].value_size = row->value_size;
         memcpy(k->rows[at].key, key, row->key_size);
-        memcpy(k->rows[at].value, rows->bytes.data + row->value_at, row->value_size);
+        memcpy(k->rows[at].value, rows->bytes.data + row->value_offset, row->value_size);
     }
 }
 
@@ -140,8 +140,8 @@ static struct state *kept_load(struct kept *k, struct prng *p, const struct stat
                 state_load_row(s, row->key, row->key_size, row->value, row->value_size), 0);
         }
     }
-    assert_int_equal(state_load_done(s, state_index(like), state_term(like), state_revision(like),
-                                     state_digest(like)),
+    assert_int_equal(state_finish_load(s, state_applied_index(like), state_term(like),
+                                       state_revision(like), state_digest(like)),
                      0);
     return s;
 }
@@ -178,9 +178,9 @@ static unsigned assert_same_keys(const struct model *m, const struct state *s, u
     unsigned count = 0;
 
     if (lease) {
-        state_each_leased(s, lease, listing_add, &l);
+        state_each_key_of_lease(s, lease, listing_add, &l);
     } else {
-        state_each(s, NULL, 0, NULL, 0, listing_add, &l);
+        state_each_key(s, NULL, 0, NULL, 0, listing_add, &l);
     }
     for (const struct state_kv *kv = m->now.keys; kv < m->now.keys + KEYS; kv++) {
         if (kv->key && (lease == 0 || kv->lease == lease)) {
@@ -196,15 +196,16 @@ static void assert_same_data(const struct model *m, const struct state *s)
     unsigned leases = 0;
 
     for (uint64_t id = 1; id <= LEASES; id++) {
-        const struct state_lease *a = state_lease(s, id), *b = &m->now.leases[id];
+        const struct state_lease *a = state_find_lease(s, id), *b = &m->now.leases[id];
 
         assert_int_equal(a ? a->id : 0, b->id);
-        assert_true(!a || (a->ttl_s == b->ttl_s && a->granted == b->granted && !a->ended));
+        assert_true(!a ||
+                    (a->ttl_s == b->ttl_s && a->grant_index == b->grant_index && !a->is_revoked));
         assert_same_keys(m, s, id);
         leases += a != NULL;
     }
-    assert_int_equal(state_leases(s), leases);
-    assert_int_equal(state_keys(s), assert_same_keys(m, s, 0));
+    assert_int_equal(state_lease_count(s), leases);
+    assert_int_equal(state_key_count(s), assert_same_keys(m, s, 0));
     assert_int_equal(state_bytes(s), model_bytes(&m->now));
     assert_int_equal(state_revision(s), m->revision);
     assert_int_equal(state_level(s), m->level);
@@ -213,7 +214,7 @@ static void assert_same_data(const struct model *m, const struct state *s)
 static void assert_same_result(const struct state_result *a, const struct state_result *b)
 {
     assert_int_equal(a->code, b->code);
-    assert_int_equal(a->repeated, b->repeated);
+    assert_int_equal(a->is_duplicate, b->is_duplicate);
     assert_int_equal(a->succeeded, b->succeeded);
     assert_int_equal(a->revision, b->revision);
     assert_int_equal(a->index, b->index);
@@ -229,13 +230,14 @@ static void assert_same_answer(const struct model *m, const struct state_answer 
     for (uint32_t i = 0; i < m->steps_count; i++) {
         const struct answer_step *a = &answer->steps[i], *b = &m->steps[i];
 
-        assert_true(a->type == b->type && a->depth == b->depth && a->succeeded == b->succeeded);
-        assert_true(a->more == b->more && a->count == b->count);
-        assert_true(a->first == b->first && a->keys == b->keys);
+        assert_true(a->type == b->type && a->nesting_depth == b->nesting_depth &&
+                    a->succeeded == b->succeeded);
+        assert_true(a->has_more_keys == b->has_more_keys && a->matched_count == b->matched_count);
+        assert_true(a->first_key_index == b->first_key_index && a->keys_count == b->keys_count);
         count_step(a);
     }
     for (uint32_t i = 0; i < m->found_count; i++) {
-        struct state_kv kv = answer_key(answer, i);
+        struct state_kv kv = answer_key_at(answer, i);
         assert_same_kv(&kv, &m->found[i]);
     }
 }
@@ -244,7 +246,7 @@ static void assert_same_answer(const struct model *m, const struct state_answer 
 
 struct watcher {
     struct watch *watch;
-    struct watch_options wish; /* `start` is never 0 */
+    struct watch_options wish; /* `start_revision` is never 0 */
     uint32_t pace;             /* chance per million that it reads in a step */
     unsigned at;               /* it needs no event before this one */
     uint64_t from; /* unless it is idle, it may be cancelled when this revision is dropped */
@@ -269,15 +271,15 @@ static void node_add(struct node *n, struct watch_event event)
 
 static void node_check_history(struct node *n, uint64_t newest)
 {
-    struct state_history h = state_history(n->state);
+    struct state_history_stats h = state_get_history_stats(n->state);
 
     for (; n->bytes > n->bytes_max && n->events[n->first].kv.mod_revision < newest; n->oldest++) {
         while (n->events[n->first].kv.mod_revision == n->oldest) {
             n->bytes -= STATE_CHANGE_COST + model_cost(&n->events[n->first++].previous);
         }
     }
-    assert_int_equal(h.oldest, n->oldest);
-    assert_int_equal(h.changes, n->count - n->first);
+    assert_int_equal(h.oldest_revision, n->oldest);
+    assert_int_equal(h.changes_count, n->count - n->first);
     assert_int_equal(h.bytes, n->bytes);
 }
 
@@ -313,7 +315,7 @@ static const struct watch_event *watcher_due(const struct node *n, struct watche
 {
     for (; w->at < n->count; w->at++) {
         const struct watch_event *e = &n->events[w->at];
-        if (e->kv.mod_revision >= w->wish.start &&
+        if (e->kv.mod_revision >= w->wish.start_revision &&
             !(e->deleted ? w->wish.no_deletes : w->wish.no_puts) &&
             model_span_has(w->wish.span, &e->kv)) {
             w->from = w->idle ? e->kv.mod_revision : w->from;
@@ -328,16 +330,17 @@ static void watcher_open(struct node *n, struct watcher *w, struct draw *d)
 {
     const struct watcher *other = &n->watchers[prng_range(d->p, 0, WATCHERS)];
 
-    *w = (struct watcher){.wish.token = (uint64_t)(w - n->watchers), .at = n->count};
+    *w = (struct watcher){.wish.owner_token = (uint64_t)(w - n->watchers), .at = n->count};
     w->wish.span = other->watch && prng_chance(d->p, 300000) ? other->wish.span : draw_span(d->p);
     w->wish.no_puts = prng_chance(d->p, 200000);
     w->wish.no_deletes = prng_chance(d->p, 200000);
-    w->wish.start = prng_chance(d->p, 600000) ? draw_revision(d) : 0;
-    w->wish.start += w->wish.start && prng_chance(d->p, 200000) ? 10 : 0;
+    w->wish.start_revision = prng_chance(d->p, 600000) ? draw_revision(d) : 0;
+    w->wish.start_revision += w->wish.start_revision && prng_chance(d->p, 200000) ? 10 : 0;
     w->pace = prng_chance(d->p, 500000) ? 500000 : 30000;
     w->watch = watch_open(state_watches(n->state), &w->wish);
     assert_non_null(w->watch);
-    w->from = w->wish.start = w->wish.start ? w->wish.start : d->m->revision + 1;
+    w->from = w->wish.start_revision =
+        w->wish.start_revision ? w->wish.start_revision : d->m->revision + 1;
     w->idle = w->from > d->m->revision;
     seen.future_start += w->from > d->m->revision + 1;
     while (w->at > 0 && n->events[w->at - 1].kv.mod_revision >= w->from) {
@@ -357,14 +360,14 @@ static bool watcher_read(struct node *n, struct watcher *w, uint64_t *budget)
     const struct watch_event *due = watcher_due(n, w);
     struct watch_event e;
 
-    assert_true(!due || watch_revision(w->watch) < due->kv.mod_revision);
-    assert_true(watch_revision(w->watch) + 1 >= w->from);
+    assert_true(!due || watch_progress_revision(w->watch) < due->kv.mod_revision);
+    assert_true(watch_progress_revision(w->watch) + 1 >= w->from);
     switch (watch_read(w->watch, budget, &e)) {
     case WATCH_EVENT:
         if (e.kv.mod_revision < n->oldest && (!due || e.kv.mod_revision < due->kv.mod_revision)) {
             /* It is from level 1, or from the revisions that a snapshot has skipped. */
             assert_true(e.kv.version == 2 && e.kv.create_revision < e.kv.mod_revision);
-            assert_true(e.kv.mod_revision >= w->wish.start && !w->wish.no_puts);
+            assert_true(e.kv.mod_revision >= w->wish.start_revision && !w->wish.no_puts);
             assert_true(w->wish.span.end_size == 0 && model_span_has(w->wish.span, &e.kv));
             seen.made_up++;
             return true;
@@ -385,7 +388,7 @@ static bool watcher_read(struct node *n, struct watcher *w, uint64_t *budget)
         return true;
     case WATCH_IDLE:
         assert_null(due);
-        assert_true(watch_revision(w->watch) >= state_revision(n->state));
+        assert_true(watch_progress_revision(w->watch) >= state_revision(n->state));
         seen.long_idle += w->idle && w->from < n->oldest;
         w->idle = true;
         break;
@@ -394,7 +397,7 @@ static bool watcher_read(struct node *n, struct watcher *w, uint64_t *budget)
         seen.later++;
         break;
     case WATCH_CANCELLED:
-        assert_true(!w->idle && watch_revision(w->watch) + 1 < n->oldest);
+        assert_true(!w->idle && watch_progress_revision(w->watch) + 1 < n->oldest);
         seen.cancelled++;
         watcher_close(w);
     }
@@ -453,7 +456,7 @@ static void run_read(struct run *r, const struct node *n)
     draw_txns(d);
     struct state_result expected =
         model_run(&r->model, &d->q, r->model.level == 2 ? n->oldest : r->model.revision);
-    state_read(n->state, d->bytes[0].data, d->bytes[0].size, &result, answer);
+    state_run_read_txn(n->state, d->bytes[0].data, d->bytes[0].size, &result, answer);
     assert_same_result(&result, &expected);
     assert_same_answer(&r->model, answer);
     count_result(&result);
@@ -478,9 +481,9 @@ static void run_apply(struct run *r, const struct state_result *expected)
         state_apply(s, q->index, q->term, entry.data, entry.size, &result, i == 0 ? &r->rows : NULL,
                     i == asked ? answer : NULL);
         assert_same_result(&result, expected);
-        assert_int_equal(state_examined(s), state_examined(r->nodes[0].state));
+        assert_int_equal(state_examined_key_count(s), state_examined_key_count(r->nodes[0].state));
         for (uint32_t k = 0; k <= m->leases_count; k++) {
-            assert_int_equal(state_changed_lease(s, k), k < m->leases_count ? m->leases[k] : 0);
+            assert_int_equal(state_changed_lease_id(s, k), k < m->leases_count ? m->leases[k] : 0);
         }
     }
     buf_done(&entry);
@@ -529,7 +532,7 @@ static void run_rebuild(struct run *r)
 
     if (restarts) {
         state_free(n->state);
-        state_set_history_bytes(s, n->bytes_max);
+        state_set_history_limit(s, n->bytes_max);
         memset(n->watchers, 0, sizeof n->watchers);
         seen.restart++;
     } else {
@@ -541,7 +544,7 @@ static void run_rebuild(struct run *r)
         node_lose_history(n, &r->model);
     }
     for (struct watcher *w = n->watchers; w < n->watchers + WATCHERS; w++) {
-        if (missed && w->idle && w->wish.start <= r->model.revision) {
+        if (missed && w->idle && w->wish.start_revision <= r->model.revision) {
             w->idle = false;
             w->from = known + 1;
         }
@@ -572,7 +575,7 @@ static void run_step(struct run *r, bool allows_level_2)
     }
     if (prng_chance(&r->p, 4000)) {
         any->bytes_max = limits[prng_range(&r->p, 0, sizeof limits / sizeof *limits)];
-        state_set_history_bytes(any->state, any->bytes_max);
+        state_set_history_limit(any->state, any->bytes_max);
         node_check_history(any, r->model.revision);
     }
     r->present = prng_chance(&r->p, 5000) ? 1 : r->present;

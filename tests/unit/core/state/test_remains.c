@@ -9,7 +9,7 @@ static void overflow(void)
 {
     change("X=1");
     change("X=2");
-    state_set_history_bytes(world.state, 0);
+    state_set_history_limit(world.state, 0);
 }
 
 static uint64_t put_large(const char *key, int size)
@@ -25,8 +25,8 @@ static uint64_t put_large(const char *key, int size)
 static struct state *snapshot_of(struct state *rows)
 {
     buf_done(&file);
-    saved_for_snapshot(world.state, SNAPSHOT_BYTES, &file);
-    saved_restore(rows, file.data, file.size, true);
+    saved_encode_for_snapshot(world.state, SNAPSHOT_BYTES, &file);
+    saved_history_restore(rows, file.data, file.size, true);
     return rows;
 }
 
@@ -49,9 +49,9 @@ static void restart_with_a_cut_file(void)
 {
     struct buf saved = BUF_INIT;
 
-    saved_encode(world.state, &OWNER, SIZE_MAX, &saved);
+    saved_history_encode(world.state, &OWNER, SIZE_MAX, &saved);
     crash_after_checkpoint();
-    assert_null(saved_load(world.state, &OWNER, saved.data, saved.size - 1));
+    assert_null(saved_history_load(world.state, &OWNER, saved.data, saved.size - 1));
     buf_done(&saved);
 }
 
@@ -65,10 +65,11 @@ static void crash_at_a_large_revision(void)
 
 static struct watch *strict_from(uint64_t start)
 {
-    const struct span all = {(const uint8_t *)"a", (const uint8_t *)"z", 1, 1};
+    const struct key_span all = {(const uint8_t *)"a", (const uint8_t *)"z", 1, 1};
 
-    return watch_open(state_watches(world.state),
-                      &(struct watch_options){.span = all, .start = start, .needs_deleted = true});
+    return watch_open(
+        state_watches(world.state),
+        &(struct watch_options){.span = all, .start_revision = start, .needs_deleted_value = true});
 }
 
 static void the_last_revision_of_a_range_outlasts_each_pair_of_losses(void **unused)
@@ -92,7 +93,7 @@ static void the_last_revision_of_a_range_outlasts_each_pair_of_losses(void **unu
         assert_string_equal(read_all(strict_from(start)), "c=2 a=2<1 -b<1 ");
         expect("b", start, "-b<1 ");
         expect_filtered("c", start, true, "");
-        state_set_history_bytes(world.state, 1 << 20);
+        state_set_history_limit(world.state, 1 << 20);
     }
 }
 
@@ -116,7 +117,7 @@ static void a_later_change_in_the_gap_cancels_the_watch(void **unused)
     overflow();
     expect("", start, "compacted");
     expect("a", start, "a=1 ");
-    state_compact(world.state, start + 1);
+    state_compact_history(world.state, start + 1);
     expect("a", start, "compacted");
 }
 
@@ -156,7 +157,7 @@ static void a_watch_keeps_its_place_in_a_revision_that_leaves(void **unused)
     expect_event(w, 'c');
     overflow();
     expect_event(w, 'a');
-    assert_int_equal(watch_revision(w), start - 1);
+    assert_int_equal(watch_progress_revision(w), start - 1);
     assert_string_equal(read_all(w), "d=1 b=1 ");
 
     expect_event(moved, 'c');
@@ -174,12 +175,12 @@ static void busy_keys_take_bounded_space_and_displace_no_quiet_one(void **unused
     (void)unused;
     change("a=1");
     uint64_t start = change("a=2");
-    state_set_history_bytes(world.state, 0);
+    state_set_history_limit(world.state, 0);
     for (unsigned i = 0; i < 6000; i++) {
         (void)snprintf(key, sizeof key, "X/%u", i % 1000);
         put_large(key, 1000);
     }
-    assert_true(world.state->history->remains.count < 2 * SUMMARY_PARTS_MAX);
+    assert_true(world.state->history->kept_old_revisions.count < 2 * SUMMARY_PARTS_MAX);
     crash_after_checkpoint();
     assert_true(file.size < SAVED_SUMMARY_MAX + SAVED_REMAINS_MAX);
     expect("", start, "a=2<1 ");
@@ -189,11 +190,11 @@ static void a_replaced_version_is_freed(void **unused)
 {
     (void)unused;
     uint64_t start = change("X=0 a=1");
-    state_set_history_bytes(world.state, 0);
+    state_set_history_limit(world.state, 0);
     for (unsigned i = 0; i < 4; i++) {
         put_large("X", 1000000);
     }
-    assert_int_equal(world.state->history->remains.changes[0].after->value_size, 0);
+    assert_int_equal(world.state->history->kept_old_revisions.changes[0].after->value_size, 0);
     expect("", start, "a=1 ");
 }
 
@@ -227,7 +228,7 @@ static void a_damaged_checkpoint_gives_no_wrong_event(void **unused)
     for (size_t i = 0; i < file.size; i++) {
         file.data[i] ^= 1;
         crash();
-        saved_restore(world.state, file.data, file.size, false);
+        saved_history_restore(world.state, file.data, file.size, false);
         expect("", start, "compacted");
         file.data[i] ^= 1;
     }

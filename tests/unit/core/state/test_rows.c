@@ -39,11 +39,11 @@ static void assert_row(const struct state_rows *rows, uint32_t at, const void *k
 
     assert_true(at < rows->count);
     assert_int_equal(row->key_size, key_size);
-    assert_memory_equal(rows->bytes.data + row->key_at, key, key_size);
+    assert_memory_equal(rows->bytes.data + row->key_offset, key, key_size);
     assert_int_equal(row->deleted, value == NULL);
     if (value) {
         assert_int_equal(row->value_size, value_size);
-        assert_memory_equal(rows->bytes.data + row->value_at, value, value_size);
+        assert_memory_equal(rows->bytes.data + row->value_offset, value, value_size);
     }
 }
 
@@ -72,7 +72,7 @@ static const struct state_row *row_of(const struct state_rows *rows, const char 
     for (uint32_t i = 0; i < rows->count; i++) {
         const struct state_row *row = &rows->rows[i];
         if (row->key_size == strlen(name) + 1 &&
-            memcmp(rows->bytes.data + row->key_at + 1, name, strlen(name)) == 0) {
+            memcmp(rows->bytes.data + row->key_offset + 1, name, strlen(name)) == 0) {
             assert_null(found); /* one of each */
             found = row;
         }
@@ -88,7 +88,7 @@ static void compacted_rows_mean_the_same(void **unused)
     uint64_t revision = 0;
 
     (void)unused;
-    state_rows_compact(&rows); /* none */
+    state_rows_deduplicate(&rows); /* none */
     assert_int_equal(rows.count, 0);
     kv_map_init(&m);
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
@@ -97,11 +97,11 @@ static void compacted_rows_mean_the_same(void **unused)
     }
     rows_delete_key(&rows, "b", 1);
     for (int i = 0; i < 2; i++) { /* a second time changes nothing */
-        state_rows_compact(&rows);
+        state_rows_deduplicate(&rows);
         assert_int_equal(rows.count, 4);
         assert_true(row_of(&rows, "b")->deleted);
         const struct state_row *a = row_of(&rows, "a");
-        assert_memory_equal(rows.bytes.data + a->value_at + a->value_size - 4, "last", 4);
+        assert_memory_equal(rows.bytes.data + a->value_offset + a->value_size - 4, "last", 4);
         assert_false(row_of(&rows, "aa")->deleted);
         assert_non_null(row_of(&rows, "c"));
     }
@@ -166,21 +166,22 @@ static void request_rows_are_stable(void **unused)
     struct request_id id = {0x01020304, 0x1112131415161718U, 8191, 5}, back = {0};
     struct state_result r = {
         .code = -RD_ECONFLICT, .revision = 11, .index = 12, .term = 13, .actual = 14, .deleted = 9};
-    struct state_result r_back = {.repeated = true};
+    struct state_result r_back = {.is_duplicate = true};
     struct state_rows rows = {0};
 
     (void)unused;
-    rows_put_request(&rows, &id, 0x1f00, &r); /* that of the window, not of the request */
+    rows_put_request_result(&rows, &id, 0x1f00, &r); /* that of the window, not of the request */
     assert_int_equal(rows.count, 1);
     assert_row(&rows, 0, GOLDEN_REQUEST, sizeof GOLDEN_REQUEST, GOLDEN_REQUEST_VALUE,
                sizeof GOLDEN_REQUEST_VALUE);
     assert_int_equal(rows_parse_request(GOLDEN_REQUEST, sizeof GOLDEN_REQUEST, GOLDEN_REQUEST_VALUE,
                                         sizeof GOLDEN_REQUEST_VALUE, &back, &r_back),
                      0);
-    assert_true(back.node == id.node && back.incarnation == id.incarnation && back.seq == id.seq);
-    assert_int_equal(back.floor, 0x1f00);
+    assert_true(back.origin_node == id.origin_node && back.incarnation == id.incarnation &&
+                back.seq == id.seq);
+    assert_int_equal(back.lowest_pending_seq, 0x1f00);
     assert_int_equal(r_back.code, -RD_ECONFLICT);
-    assert_false(r_back.repeated);
+    assert_false(r_back.is_duplicate);
     assert_false(r_back.succeeded);
     assert_int_equal(r_back.revision, 11);
     assert_int_equal(r_back.index, 12);
@@ -242,7 +243,7 @@ static void rows_grow_and_clear(void **unused)
     }
     assert_int_equal(rows.count, 1000);
     for (uint32_t i = 0; i < 1000; i++) {
-        assert_memory_equal(rows.bytes.data + rows.rows[i].key_at + 1, &i, sizeof i);
+        assert_memory_equal(rows.bytes.data + rows.rows[i].key_offset + 1, &i, sizeof i);
     }
     state_rows_clear(&rows);
     assert_int_equal(rows.count, 0);

@@ -71,7 +71,7 @@ static void put_counts_revisions(void **state)
 
     assert_int_equal(r.code, 0);
     assert_true(r.succeeded);
-    assert_false(r.repeated);
+    assert_false(r.is_duplicate);
     assert_int_equal(r.revision, 1);
     assert_int_equal(r.index, 1);
     assert_int_equal(r.term, 1);
@@ -82,8 +82,8 @@ static void put_counts_revisions(void **state)
     assert_key(w, "a", "1", 1, 3, 2);
     assert_key(w, "b", "2", 2, 2, 1);
     assert_int_equal(state_revision(w->state), 3);
-    assert_int_equal(state_index(w->state), 3);
-    assert_int_equal(state_keys(w->state), 2);
+    assert_int_equal(state_applied_index(w->state), 3);
+    assert_int_equal(state_key_count(w->state), 2);
     assert_int_equal(state_bytes(w->state), 4 + 2 * STATE_KEY_COST);
 }
 
@@ -320,7 +320,7 @@ static void quota_counts_the_branch_that_runs(void **state)
     struct state_result r = world_apply(&f->w, NULL, f->txn);
     assert_int_equal(r.code, -RD_ENO_SPACE);
     assert_false(r.succeeded);
-    assert_int_equal(state_keys(f->w.state), 1);
+    assert_int_equal(state_key_count(f->w.state), 1);
 }
 
 /* ---- Repeated requests ---- */
@@ -337,13 +337,13 @@ static void duplicate_gets_the_first_result(void **state)
     struct state_result first = put_as(f, request(1, 1, 1), "k");
 
     assert_int_equal(first.code, 0);
-    assert_false(first.repeated);
+    assert_false(first.is_duplicate);
     assert_int_equal(f->w.rows.count, 2); /* the rows of the key and of the request */
     world_put(&f->w, "other", "x");
     f->w.term = 2;
     uint64_t digest = state_digest(f->w.state);
     struct state_result again = put_as(f, request(1, 1, 1), "k");
-    assert_true(again.repeated);
+    assert_true(again.is_duplicate);
     assert_int_equal(again.code, 0);
     assert_true(again.succeeded);
     assert_int_equal(again.revision, first.revision);
@@ -352,7 +352,7 @@ static void duplicate_gets_the_first_result(void **state)
     assert_int_equal(f->w.rows.count, 0);
     assert_key(&f->w, "k", "value", 1, 1, 1);
     assert_int_equal(state_revision(f->w.state), 2);
-    assert_int_equal(state_index(f->w.state), 3);
+    assert_int_equal(state_applied_index(f->w.state), 3);
     assert_true(state_digest(f->w.state) == digest);
 }
 
@@ -365,7 +365,7 @@ static void late_duplicate_is_dropped(void **state)
     uint64_t digest = state_digest(f->w.state);
     struct state_result r = put_as(f, request(1, 1, 1), "k");
     assert_int_equal(r.code, -RD_EUNKNOWN_OUTCOME);
-    assert_false(r.repeated);
+    assert_false(r.is_duplicate);
     assert_false(r.succeeded);
     assert_int_equal(r.revision, 2);
     assert_int_equal(r.index, 3);
@@ -407,9 +407,9 @@ static void request_without_id_applies_each_time(void **state)
 
     put_as(f, none, "k");
     assert_int_equal(f->w.rows.count, 1);
-    assert_false(put_as(f, none, "k").repeated);
+    assert_false(put_as(f, none, "k").is_duplicate);
     assert_key(&f->w, "k", "value", 1, 2, 2);
-    assert_false(state_find_result(f->w.state, &none, &unused));
+    assert_false(state_find_request_result(f->w.state, &none, &unused));
 }
 
 /* A refusal is also a result: the repeated request must not succeed. */
@@ -423,7 +423,7 @@ static void refusals_are_remembered(void **state)
     assert_int_equal(f->w.rows.count, 1);
     f->w.quota = UINT64_MAX;
     struct state_result r = put_as(f, id, "k");
-    assert_true(r.repeated);
+    assert_true(r.is_duplicate);
     assert_int_equal(r.code, -RD_ENO_SPACE);
     assert_int_equal(r.actual, STATE_KEY_COST + 6);
     id.seq = 2;
@@ -432,7 +432,7 @@ static void refusals_are_remembered(void **state)
     world_put(&f->w, "k", "x");
     txn_if(f->txn, STATE_COMPARE_VERSION, "k", 1);
     r = put_as(f, id, "k");
-    assert_true(r.repeated);
+    assert_true(r.is_duplicate);
     assert_int_equal(r.code, -RD_ECONFLICT);
     assert_key(&f->w, "k", "x", 1, 1, 1);
 }
@@ -443,14 +443,14 @@ static void recall_answers_without_an_entry(void **state)
     struct request_id id = request(1, 1, 1);
     struct state_result r = {.revision = 77};
 
-    assert_false(state_find_result(f->w.state, &id, &r));
+    assert_false(state_find_request_result(f->w.state, &id, &r));
     assert_int_equal(r.revision, 77);
     put_as(f, id, "k");
-    assert_true(state_find_result(f->w.state, &id, &r));
-    assert_true(r.repeated);
+    assert_true(state_find_request_result(f->w.state, &id, &r));
+    assert_true(r.is_duplicate);
     assert_int_equal(r.revision, 1);
     put_as(f, request(1, 2, 2), "k");
-    assert_false(state_find_result(f->w.state, &id, &r));
+    assert_false(state_find_request_result(f->w.state, &id, &r));
 }
 
 /* ---- Entries that make no sense ---- */
@@ -469,7 +469,7 @@ static void unknown_bytes_are_refused_and_counted(void **state)
     assert_int_equal(r.index, 2);
     state_apply(w->state, 3, 1, NULL, 0, &r, NULL, NULL);
     assert_int_equal(r.code, -RD_EINVALID);
-    assert_int_equal(state_index(w->state), 3);
+    assert_int_equal(state_applied_index(w->state), 3);
     assert_int_equal(w->rows.count, 0);
     assert_true(state_digest(w->state) == digest);
 }
@@ -477,8 +477,8 @@ static void unknown_bytes_are_refused_and_counted(void **state)
 static void unknown_txn_is_refused_and_remembered(void **state)
 {
     struct world *w = &((struct fixture *)*state)->w;
-    struct state_command c = {.request = {3, 1, 1, 1},
-                              .quota = UINT64_MAX,
+    struct state_command c = {.request_id = {3, 1, 1, 1},
+                              .quota_bytes = UINT64_MAX,
                               .txn = (const uint8_t *)"\x63",
                               .txn_size = 1};
     struct buf entry = BUF_INIT;
@@ -487,11 +487,11 @@ static void unknown_txn_is_refused_and_remembered(void **state)
     state_command_encode(&c, &entry);
     state_apply(w->state, 1, 1, entry.data, entry.size, &r, &w->rows, NULL);
     assert_int_equal(r.code, -RD_EINVALID);
-    assert_false(r.repeated);
+    assert_false(r.is_duplicate);
     assert_int_equal(w->rows.count, 1);
     state_apply(w->state, 2, 1, entry.data, entry.size, &r, &w->rows, NULL);
     assert_int_equal(r.code, -RD_EINVALID);
-    assert_true(r.repeated);
+    assert_true(r.is_duplicate);
     assert_int_equal(r.index, 1);
     assert_int_equal(w->rows.count, 1);
     buf_done(&entry);
@@ -521,7 +521,7 @@ static void load_after_apply(void *arg)
 
 static void finish_after_apply(void *arg)
 {
-    (void)state_load_done(arg, 1, 1, 1, 0);
+    (void)state_finish_load(arg, 1, 1, 1, 0);
 }
 
 static void indexes_and_terms_never_decrease(void **state)
@@ -530,7 +530,7 @@ static void indexes_and_terms_never_decrease(void **state)
     uint64_t digest = state_digest(w->state);
 
     state_skip_entry(w->state, 5, 3);
-    assert_int_equal(state_index(w->state), 5);
+    assert_int_equal(state_applied_index(w->state), 5);
     assert_true(state_digest(w->state) == digest);
     assert_int_equal(exit_status_of(skip_back, w->state), RD_EXIT_BUG);
     assert_int_equal(exit_status_of(skip_to_earlier_term, w->state), RD_EXIT_BUG);
@@ -538,7 +538,7 @@ static void indexes_and_terms_never_decrease(void **state)
     assert_int_equal(exit_status_of(load_after_apply, w->state), RD_EXIT_BUG);
     assert_int_equal(exit_status_of(finish_after_apply, w->state), RD_EXIT_BUG);
     state_skip_entry(w->state, 6, 3);
-    assert_int_equal(state_index(w->state), 6);
+    assert_int_equal(state_applied_index(w->state), 6);
     state_free(NULL);
 }
 
@@ -564,7 +564,7 @@ static void assert_listing(const struct world *w, const char *prefix, unsigned l
 {
     struct listing l = {.limit = limit};
 
-    state_each(w->state, prefix, strlen(prefix), NULL, 0, listing_add, &l);
+    state_each_key(w->state, prefix, strlen(prefix), NULL, 0, listing_add, &l);
     assert_string_equal(l.text, expected);
 }
 
@@ -591,7 +591,7 @@ static void listing_is_by_prefix_in_byte_order(void **state)
     assert_listing(w, "\xff", 99, "\xff \xff\xff ");
     assert_listing(w, "\xff\xff\xff", 99, "");
     assert_listing(w, "a", 2, "a a/ ");
-    state_each(w->state, NULL, 0, NULL, 0, listing_add, &all); /* an empty prefix may be NULL */
+    state_each_key(w->state, NULL, 0, NULL, 0, listing_add, &all); /* an empty prefix may be NULL */
     assert_string_equal(all.text, "a ");
     assert_false(state_get(w->state, NULL, 0, &kv));
     world_delete(w, "a/1");
@@ -641,8 +641,8 @@ static struct kept keep_rows(struct fixture *f)
         const struct state_row *row = &f->w.rows.rows[i];
         k.key_size[i] = row->key_size;
         k.value_size[i] = row->value_size;
-        memcpy(k.key[i], f->w.rows.bytes.data + row->key_at, row->key_size);
-        memcpy(k.value[i], f->w.rows.bytes.data + row->value_at, row->value_size);
+        memcpy(k.key[i], f->w.rows.bytes.data + row->key_offset, row->key_size);
+        memcpy(k.value[i], f->w.rows.bytes.data + row->value_offset, row->value_size);
     }
     k.digest = state_digest(f->w.state);
     k.revision = state_revision(f->w.state);
@@ -658,7 +658,7 @@ static int load_kept(struct state *s, const struct kept *k, unsigned first, unsi
         err = state_load_row(s, k->key[i % 2], k->key_size[i % 2], k->value[i % 2],
                              k->value_size[i % 2]);
     }
-    return err ? err : state_load_done(s, 9, 2, k->revision, k->digest);
+    return err ? err : state_finish_load(s, 9, 2, k->revision, k->digest);
 }
 
 static int load_fresh(const struct kept *k, unsigned first, unsigned count)
@@ -680,10 +680,10 @@ static void rows_rebuild_the_state(void **state)
 
     assert_int_equal(load_kept(loaded.state, &k, 1, 2), 0); /* the order does not matter */
     assert_key(&loaded, "key", "value", 1, 1, 1);
-    assert_int_equal(state_index(loaded.state), 9);
+    assert_int_equal(state_applied_index(loaded.state), 9);
     assert_int_equal(state_revision(loaded.state), 1);
     assert_int_equal(state_bytes(loaded.state), state_bytes(f->w.state));
-    assert_true(state_find_result(loaded.state, &id, &r));
+    assert_true(state_find_request_result(loaded.state, &id, &r));
     assert_int_equal(r.index, 1);
     f->w.term = 2;
     assert_int_equal(world_put(&loaded, "key", "x").revision,
@@ -722,8 +722,8 @@ static void empty_state_loads_without_rows(void **unused)
     struct state *empty = state_new(), *loaded = state_new();
 
     (void)unused;
-    assert_int_equal(state_load_done(loaded, 4, 1, 0, state_digest(empty)), 0);
-    assert_int_equal(state_index(loaded), 4);
+    assert_int_equal(state_finish_load(loaded, 4, 1, 0, state_digest(empty)), 0);
+    assert_int_equal(state_applied_index(loaded), 4);
     state_free(empty);
     state_free(loaded);
 }
@@ -741,15 +741,15 @@ static void a_state_continues_in_another_cluster(void **state)
     put_as(f, id, "key");
     world_put(&f->w, "other", "2");
     uint64_t bytes = state_bytes(f->w.state);
-    state_forget_origins(f->w.state);
+    state_forget_all_requests(f->w.state);
     state_skip_revisions(f->w.state, 1000, NULL);
     assert_int_equal(state_revision(f->w.state), 1002);
     assert_int_equal(state_bytes(f->w.state), bytes);
-    assert_false(state_find_result(f->w.state, &id, &r));
-    state_data_rows(f->w.state, &rows);
+    assert_false(state_find_request_result(f->w.state, &id, &r));
+    state_export_rows(f->w.state, &rows);
     assert_int_equal(rows.count, 2);
     assert_int_equal(load_rows(loaded, &rows), 0);
-    assert_int_equal(state_load_done(loaded, 2, 1, 1002, state_digest(f->w.state)), 0);
+    assert_int_equal(state_finish_load(loaded, 2, 1, 1002, state_digest(f->w.state)), 0);
     assert_key(&f->w, "key", "value", 1, 1, 1);
     assert_int_equal(world_put(&f->w, "key", "x").revision, 1003);
     state_rows_done(&rows);

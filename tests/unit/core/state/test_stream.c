@@ -17,7 +17,7 @@ static struct stream_head head_of(const char *membership)
 {
     return (struct stream_head){.index = 12,
                                 .term = 3,
-                                .chain = 0x1122334455667788,
+                                .chain_hash = 0x1122334455667788,
                                 .revision = 9,
                                 .digest = UINT64_MAX,
                                 .membership_index = 7,
@@ -36,10 +36,10 @@ static void a_head_is_encoded_and_decoded(void **state)
     assert_int_equal(out.size, 1 + 6 * 8 + 4 + 7 + 4);
     assert_int_equal(out.data[0], 1); /* the format */
     assert_int_equal(out.data[1], 12);
-    assert_int_equal(stream_get_head(out.data, out.size, &got), 0);
+    assert_int_equal(stream_parse_head(out.data, out.size, &got), 0);
     assert_int_equal(got.index, 12);
     assert_int_equal(got.term, 3);
-    assert_true(got.chain == head.chain && got.digest == head.digest);
+    assert_true(got.chain_hash == head.chain_hash && got.digest == head.digest);
     assert_int_equal(got.revision, 9);
     assert_int_equal(got.membership_index, 7);
     assert_int_equal(got.membership_size, 7);
@@ -51,7 +51,7 @@ static void a_head_is_encoded_and_decoded(void **state)
 static int get_exactly(const uint8_t *data, size_t size, struct stream_head *out)
 {
     uint8_t *copy = size ? mem_dup(data, size) : NULL;
-    int code = stream_get_head(copy, size, out);
+    int code = stream_parse_head(copy, size, out);
 
     out->membership = NULL;
     mem_free(copy);

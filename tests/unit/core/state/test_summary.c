@@ -36,32 +36,32 @@ static struct key draw_key(struct prng *p)
 }
 
 /* The key with the number n has changed in revision n + 1. */
-static void check_span(const struct summary *s, const struct key *keys, uint32_t count,
-                       const struct span *span)
+static void check_span(const struct change_summary *s, const struct key *keys, uint32_t count,
+                       const struct key_span *span)
 {
-    while (count > 0 && !span_has(span, keys[count - 1].bytes, keys[count - 1].size)) {
+    while (count > 0 && !span_has_key(span, keys[count - 1].bytes, keys[count - 1].size)) {
         count--;
     }
     assert_false(summary_is_unchanged_since(s, span, count));
 }
 
-static void check_spans(const struct summary *s, const struct key *keys, uint32_t count,
+static void check_spans(const struct change_summary *s, const struct key *keys, uint32_t count,
                         struct prng *p)
 {
     const struct key a = prng_chance(p, 500000) ? keys[prng_range(p, 0, count)] : draw_key(p);
     struct key b = draw_key(p);
     uint8_t end[STATE_KEY_MAX];
-    const struct span prefix = span_of_prefix(a.bytes, a.size, end);
+    const struct key_span prefix = span_of_prefix(a.bytes, a.size, end);
 
     check_span(s, keys, count, &prefix);
-    check_span(s, keys, count, &(struct span){.key = a.bytes, .key_size = a.size});
-    check_span(s, keys, count, &(struct span){a.bytes, b.bytes, a.size, b.size});
+    check_span(s, keys, count, &(struct key_span){.key = a.bytes, .key_size = a.size});
+    check_span(s, keys, count, &(struct key_span){a.bytes, b.bytes, a.size, b.size});
     b = a;
     b.bytes[b.size++] = (uint8_t)prng_range(p, 0, 2);
-    check_span(s, keys, count, &(struct span){a.bytes, b.bytes, a.size, b.size});
+    check_span(s, keys, count, &(struct key_span){a.bytes, b.bytes, a.size, b.size});
 }
 
-static void save_and_load(struct summary *s)
+static void save_and_load(struct change_summary *s)
 {
     struct buf bytes = BUF_INIT;
 
@@ -69,7 +69,7 @@ static void save_and_load(struct summary *s)
     summary_done(s);
     struct cursor in = cursor_over(bytes.data, bytes.size);
     *s = summary_decode(&in);
-    assert_true(!in.bad && in.left == 0 && bytes.size + 8 <= SAVED_SUMMARY_MAX);
+    assert_true(!in.has_overrun && in.left == 0 && bytes.size + 8 <= SAVED_SUMMARY_MAX);
     buf_done(&bytes);
 }
 
@@ -79,17 +79,17 @@ static void no_change_is_hidden(void **unused)
 
     (void)unused;
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
-        struct summary s = {.since = 1};
+        struct change_summary s = {.since_revision = 1};
         struct prng p;
         uint32_t merges = 0;
 
         prng_seed(&p, seed);
         for (uint32_t count = 1; count <= CHANGES; count++) {
-            uint32_t before = s.count;
+            uint32_t before = s.parts_count;
 
             keys[count - 1] = draw_key(&p);
-            summary_record(&s, keys[count - 1].bytes, keys[count - 1].size, count);
-            merges += s.count < before;
+            summary_record_change(&s, keys[count - 1].bytes, keys[count - 1].size, count);
+            merges += s.parts_count < before;
             if (prng_chance(&p, 100000)) {
                 check_spans(&s, keys, count, &p);
             }
@@ -102,22 +102,23 @@ static void no_change_is_hidden(void **unused)
     }
 }
 
-static void note(struct summary *s, const char *key, uint64_t revision)
+static void note(struct change_summary *s, const char *key, uint64_t revision)
 {
-    summary_record(s, (const uint8_t *)key, strlen(key), revision);
+    summary_record_change(s, (const uint8_t *)key, strlen(key), revision);
 }
 
-static bool is_quiet(const struct summary *s, const char *prefix, uint64_t revision)
+static bool is_quiet(const struct change_summary *s, const char *prefix, uint64_t revision)
 {
     uint8_t end[STATE_KEY_MAX];
-    const struct span span = span_of_prefix((const uint8_t *)prefix, (uint16_t)strlen(prefix), end);
+    const struct key_span span =
+        span_of_prefix((const uint8_t *)prefix, (uint16_t)strlen(prefix), end);
 
     return summary_is_unchanged_since(s, &span, revision);
 }
 
 static void quiet_prefixes_stay_apart_from_busy_ones(void **unused)
 {
-    struct summary s = {.since = 1};
+    struct change_summary s = {.since_revision = 1};
     struct prng p;
     char key[KEY_MAX];
 
@@ -144,7 +145,7 @@ static void each_byte_before_the_cut_counts(void **unused)
 {
     (void)unused;
     for (size_t size = 1; size <= SUMMARY_KEY_SIZE; size++) {
-        struct summary s = {.since = 1};
+        struct change_summary s = {.since_revision = 1};
         char key[KEY_MAX] = {0};
 
         note(&s, memset(key, 'b', size), 1);
@@ -174,9 +175,9 @@ static void parts_that_overlap_or_are_out_of_order_are_refused(void **unused)
             buf_put_u64(&bytes, 1);
         }
         struct cursor in = cursor_over(bytes.data, bytes.size);
-        struct summary s = summary_decode(&in);
+        struct change_summary s = summary_decode(&in);
 
-        assert_true(in.bad);
+        assert_true(in.has_overrun);
         summary_done(&s);
         buf_done(&bytes);
     }

@@ -27,33 +27,33 @@ static struct state_result result_of(uint64_t n)
                                  .deleted = (uint32_t)n};
 }
 
-static enum window_decision check(const struct window_set *set, struct request_id id)
+static enum request_dedup_result check(const struct request_window_set *set, struct request_id id)
 {
     struct state_result unused;
 
-    return window_check(set, &id, &unused);
+    return window_classify_request(set, &id, &unused);
 }
 
-static uint64_t add(struct window_set *set, struct request_id id)
+static uint64_t add(struct request_window_set *set, struct request_id id)
 {
     struct state_result result = result_of(id.seq);
 
-    return window_add(set, &id, &result);
+    return window_add_result(set, &id, &result);
 }
 
 static void a_repeated_request_gets_its_first_result(void **unused)
 {
-    struct window_set set;
+    struct request_window_set set;
     struct request_id id = request(1, 1, 5, 5);
     struct state_result r = {0};
 
     (void)unused;
     window_set_init(&set);
-    assert_int_equal(window_check(&set, &id, &r), WINDOW_NEW);
-    assert_false(r.repeated); /* unchanged */
+    assert_int_equal(window_classify_request(&set, &id, &r), WINDOW_NEW);
+    assert_false(r.is_duplicate); /* unchanged */
     assert_int_equal(add(&set, id), 5);
-    assert_int_equal(window_check(&set, &id, &r), WINDOW_REPEATED);
-    assert_true(r.repeated);
+    assert_int_equal(window_classify_request(&set, &id, &r), WINDOW_REPEATED);
+    assert_true(r.is_duplicate);
     assert_true(r.succeeded);
     assert_int_equal(r.revision, 5);
     assert_int_equal(r.index, 1005);
@@ -65,7 +65,7 @@ static void a_repeated_request_gets_its_first_result(void **unused)
 
 static void requests_below_the_floor_are_dropped(void **unused)
 {
-    struct window_set set;
+    struct request_window_set set;
 
     (void)unused;
     window_set_init(&set);
@@ -86,7 +86,7 @@ static void requests_below_the_floor_are_dropped(void **unused)
 
 static void late_requests_do_not_move_the_floor_back(void **unused)
 {
-    struct window_set set;
+    struct request_window_set set;
 
     (void)unused;
     window_set_init(&set);
@@ -99,7 +99,7 @@ static void late_requests_do_not_move_the_floor_back(void **unused)
 
 static void a_new_incarnation_empties_the_window(void **unused)
 {
-    struct window_set set;
+    struct request_window_set set;
 
     (void)unused;
     window_set_init(&set);
@@ -117,7 +117,7 @@ static void a_new_incarnation_empties_the_window(void **unused)
 
 static void span_is_bounded(void **unused)
 {
-    struct window_set set;
+    struct request_window_set set;
     const uint64_t max = STATE_WINDOW_MAX;
 
     (void)unused;
@@ -134,7 +134,7 @@ static void span_is_bounded(void **unused)
     for (uint64_t seq = 1; seq <= max; seq++) {
         struct request_id id = request(1, 1, seq, 1);
         struct state_result r;
-        assert_int_equal(window_check(&set, &id, &r), WINDOW_REPEATED);
+        assert_int_equal(window_classify_request(&set, &id, &r), WINDOW_REPEATED);
         assert_int_equal(r.revision, seq);
     }
     assert_int_equal(check(&set, request(1, 1, max + 1, 1)), WINDOW_INVALID);
@@ -150,7 +150,7 @@ static void span_is_bounded(void **unused)
 static void origins_do_not_see_each_other(void **unused)
 {
     static const uint32_t nodes[] = {7, 1, UINT32_MAX, 3, 5, 2, 100};
-    struct window_set set;
+    struct request_window_set set;
 
     (void)unused;
     window_set_init(&set);
@@ -169,7 +169,7 @@ static void origins_do_not_see_each_other(void **unused)
 /* The digest is the same as that of a set that never had more results. */
 static void digest_covers_the_remembered_results(void **unused)
 {
-    struct window_set set, direct;
+    struct request_window_set set, direct;
     struct request_id id;
     struct state_result r;
 
@@ -182,7 +182,7 @@ static void digest_covers_the_remembered_results(void **unused)
     for (uint64_t seq = 300; seq >= 280; seq--) { /* in another order */
         id = request(1, 1, seq, 280);
         r = result_of(seq);
-        assert_int_equal(window_restore(&direct, &id, &r), 0);
+        assert_int_equal(window_restore_result(&direct, &id, &r), 0);
     }
     assert_true(set.digest == direct.digest);
     add(&set, request(1, 2, 1, 1));
@@ -199,14 +199,14 @@ static void digest_sees_every_field(void **unused)
 
     (void)unused;
     for (int i = 0; i < 13; i++) {
-        struct window_set set;
+        struct request_window_set set;
         struct request_id id = request(1, 1, 3, 2);
         struct state_result r = result_of(3);
 
-        id.node += i == 1;
+        id.origin_node += i == 1;
         id.incarnation += i == 2;
         id.seq += i == 3;
-        id.floor += i == 4;
+        id.lowest_pending_seq += i == 4;
         r.code = i == 5 ? -RD_ECONFLICT : 0;
         r.succeeded = i != 6;
         r.revision += i == 7;
@@ -216,7 +216,7 @@ static void digest_sees_every_field(void **unused)
         r.deleted += i == 11;
         r.deleted |= i == 12 ? 1U << 31 : 0;
         window_set_init(&set);
-        window_add(&set, &id, &r);
+        window_add_result(&set, &id, &r);
         seen[i] = set.digest;
         window_set_done(&set);
         for (int earlier = 0; earlier < i; earlier++) {
@@ -228,7 +228,7 @@ static void digest_sees_every_field(void **unused)
 /* The digest is stored on disk, so it must never change. */
 static void digest_is_stable(void **unused)
 {
-    struct window_set set;
+    struct request_window_set set;
 
     (void)unused;
     window_set_init(&set);
@@ -239,16 +239,16 @@ static void digest_is_stable(void **unused)
     window_set_done(&set);
 }
 
-static int restore(struct window_set *set, struct request_id id)
+static int restore(struct request_window_set *set, struct request_id id)
 {
     struct state_result r = result_of(id.seq);
 
-    return window_restore(set, &id, &r);
+    return window_restore_result(set, &id, &r);
 }
 
 static void restore_ignores_outdated_results(void **unused)
 {
-    struct window_set set;
+    struct request_window_set set;
 
     (void)unused;
     window_set_init(&set);
@@ -266,7 +266,7 @@ static void restore_ignores_outdated_results(void **unused)
 
 static void restore_refuses_invalid_results(void **unused)
 {
-    struct window_set set;
+    struct request_window_set set;
 
     (void)unused;
     window_set_init(&set);
@@ -296,7 +296,7 @@ static void add_of_earlier_incarnation(void *arg)
 
 static void add_asserts_a_new_request(void **unused)
 {
-    struct window_set set;
+    struct request_window_set set;
 
     (void)unused;
     window_set_init(&set);

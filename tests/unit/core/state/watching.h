@@ -15,7 +15,7 @@
 #include "core/state/saved_history.h"
 #include "core/state/watch.h"
 
-static const struct saved_owner OWNER = {.cluster.bytes = {1}, .store.bytes = {2}};
+static const struct saved_history_owner OWNER = {.cluster_id.bytes = {1}, .store_id.bytes = {2}};
 
 static struct world world;
 static struct buf file;
@@ -55,7 +55,7 @@ static inline int setup_level_1(void **unused)
 {
     (void)unused;
     world = world_new();
-    state_set_history_bytes(world.state, 1 << 20);
+    state_set_history_limit(world.state, 1 << 20);
     return 0;
 }
 
@@ -80,10 +80,11 @@ static inline struct state *from_rows(void)
     struct state *s = state_new();
 
     state_rows_clear(&world.rows);
-    state_data_rows(world.state, &world.rows);
+    state_export_rows(world.state, &world.rows);
     assert_int_equal(load_rows(s, &world.rows), 0);
-    assert_int_equal(state_load_done(s, world.index, 1, revision(), state_digest(world.state)), 0);
-    state_set_history_bytes(s, 1 << 20);
+    assert_int_equal(state_finish_load(s, world.index, 1, revision(), state_digest(world.state)),
+                     0);
+    state_set_history_limit(s, 1 << 20);
     return s;
 }
 
@@ -101,14 +102,14 @@ static inline void crash(void)
 static inline void save(size_t size_max)
 {
     buf_done(&file);
-    saved_encode(world.state, &OWNER, size_max, &file);
+    saved_history_encode(world.state, &OWNER, size_max, &file);
     assert_true(file.size <= size_max ||
                 file.size - size_max <= SAVED_SUMMARY_MAX + SAVED_REMAINS_MAX);
 }
 
 static inline bool load(void)
 {
-    return saved_load(world.state, &OWNER, file.data, file.size) == NULL;
+    return saved_history_load(world.state, &OWNER, file.data, file.size) == NULL;
 }
 
 static inline void restart(void)
@@ -123,7 +124,7 @@ static inline const char *read_all(struct watch *w)
 {
     static struct buf text;
     struct watch_event e;
-    enum watch_found found;
+    enum watch_read_result found;
 
     text.size = 0;
     for (uint64_t budget = 1; (found = watch_read(w, &budget, &e)) != WATCH_IDLE; budget = 1) {
@@ -147,12 +148,12 @@ static inline const char *read_all(struct watch *w)
 /* The key "" stands for all keys. */
 static inline struct watch *watch_from(const char *key, uint64_t start, bool no_puts)
 {
-    const struct span one = {.key = (const uint8_t *)key, .key_size = (uint16_t)strlen(key)};
-    const struct span all = {(const uint8_t *)"a", (const uint8_t *)"z", 1, 1};
+    const struct key_span one = {.key = (const uint8_t *)key, .key_size = (uint16_t)strlen(key)};
+    const struct key_span all = {(const uint8_t *)"a", (const uint8_t *)"z", 1, 1};
 
-    return watch_open(
-        state_watches(world.state),
-        &(struct watch_options){.span = *key ? one : all, .start = start, .no_puts = no_puts});
+    return watch_open(state_watches(world.state), &(struct watch_options){.span = *key ? one : all,
+                                                                          .start_revision = start,
+                                                                          .no_puts = no_puts});
 }
 
 static inline void expect_filtered(const char *key, uint64_t start, bool no_puts,
@@ -172,9 +173,9 @@ static inline void expect(const char *key, uint64_t start, const char *events)
 static inline void crash_after_checkpoint(void)
 {
     buf_done(&file);
-    saved_for_checkpoint(world.state, &file);
+    saved_encode_for_checkpoint(world.state, &file);
     crash();
-    saved_restore(world.state, file.data, file.size, false);
+    saved_history_restore(world.state, file.data, file.size, false);
 }
 
 static inline void expect_event(struct watch *w, char key)

@@ -109,8 +109,8 @@ static void sample_hello(struct prng *p, struct peer_hello *h)
     if (h->empty) {
         h->dialled = h->heartbeat_ms = h->users = h->applications = h->locks = h->id;
         h->state_max_bytes = h->session;
-        h->site = h->bindings[0].name.site = (struct peer_site){h->id, "west"};
-        h->trial = h->disk_low ? PEER_TRIAL_ASK : PEER_TRIAL_ANSWER;
+        h->site = h->store_bindings[0].name.site = (struct peer_site){h->id, "west"};
+        h->connection_test = h->disk_low ? PEER_TRIAL_ASK : PEER_TRIAL_ANSWER;
         h->tls = (struct peer_tls){PEER_TLS_ON, PEER_TLS_EARLY, 1, h->id, 3, {4, UINT64_MAX}};
     }
     h->disk = (enum peer_disk)prng_range(p, 0, PEER_DISK_COUNT);
@@ -122,28 +122,29 @@ static void sample_hello(struct prng *p, struct peer_hello *h)
     sample_text(p, h->version, sizeof h->version);
     sample_text(p, h->cluster_name, sizeof h->cluster_name);
     if (prng_chance(p, 500000)) {
-        sample_text(p, h->member_list, sizeof h->member_list);
+        sample_text(p, h->founder_list, sizeof h->founder_list);
     } else { /* both may not fit one hello: see test_peer_hello.c */
         h->bindings_count = (uint32_t)prng_range(p, 0, RAFT_MEMBERS_MAX + 1);
     }
     for (uint32_t i = 0; i < h->bindings_count; i++) {
-        h->bindings[i].id = i * 1000 + (uint32_t)prng_range(p, 1, 1000);
+        h->store_bindings[i].id = i * 1000 + (uint32_t)prng_range(p, 1, 1000);
         if (prng_chance(p, 900000)) {
-            h->bindings[i].store = sample_uuid(p);
+            h->store_bindings[i].store = sample_uuid(p);
         }
         if (prng_chance(p, 500000)) {
-            struct peer_promises *seen = &h->bindings[i].promises;
-            *seen = (struct peer_promises){.process = prng_next(p),
+            struct peer_promises *seen = &h->store_bindings[i].promises;
+            *seen = (struct peer_promises){.process_nonce = prng_next(p),
                                            .term = sample_number(p),
-                                           .index = sample_number(p),
-                                           .voted = prng_chance(p, 500000)};
-            seen->log_term = prng_range(p, 0, seen->term + 1);
+                                           .acked_index = sample_number(p),
+                                           .voted_for_us = prng_chance(p, 500000)};
+            seen->acked_log_term = prng_range(p, 0, seen->term + 1);
         }
     }
-    h->found_count = h->bindings_count ? (uint32_t)prng_range(p, 0, PEER_FOUND_MAX + 1) : 0;
-    for (uint32_t i = 0; i < h->found_count; i++) {
-        h->found[i].id = i * 1000 + (uint32_t)prng_range(p, 1, 1000);
-        (void)snprintf(h->found[i].address, sizeof h->found[i].address, "10.0.0.%u:7400", i);
+    h->moved_count = h->bindings_count ? (uint32_t)prng_range(p, 0, PEER_FOUND_MAX + 1) : 0;
+    for (uint32_t i = 0; i < h->moved_count; i++) {
+        h->moved_members[i].id = i * 1000 + (uint32_t)prng_range(p, 1, 1000);
+        (void)snprintf(h->moved_members[i].address, sizeof h->moved_members[i].address,
+                       "10.0.0.%u:7400", i);
     }
 }
 
@@ -190,7 +191,7 @@ void sample_raft(struct prng *p, enum raft_msg_type type, uint32_t entries_count
         type == RAFT_MSG_VOTE_REPLY) {
         out->hold_ms = (uint32_t)prng_range(p, 0, PEER_HOLD_MS_MAX + 1);
         out->handover_reason = (uint32_t)sample_number(p);
-        out->reason_subject = out->handover_reason / 2;
+        out->reason_app_hash = out->handover_reason / 2;
         out->moves = out->handover_reason / 3;
     }
     if (type == RAFT_MSG_SNAPSHOT || type == RAFT_MSG_SNAPSHOT_REPLY) {
@@ -229,12 +230,12 @@ static void sample_forward(struct prng *p, struct peer_msg *out)
 {
     struct request_id *r = &out->forward.request;
 
-    r->node = sample_id(p);
+    r->origin_node = sample_id(p);
     r->incarnation = sample_number(p);
     r->seq = number_from(p, 1);
     uint64_t open = prng_range(p, 0, STATE_WINDOW_MAX);
-    r->floor = r->seq > open ? r->seq - open : 0;
-    out->forward.session = sample_number(p);
+    r->lowest_pending_seq = r->seq > open ? r->seq - open : 0;
+    out->forward.origin_session = sample_number(p);
     out->forward.txn = sample_blob(p, 1, prng_chance(p, 10000) ? STATE_REQUEST_MAX + 1 : 300);
 }
 
@@ -244,7 +245,7 @@ static void sample_forward_reply(struct prng *p, struct peer_forward_reply *out)
         .incarnation = sample_number(p),
         .seq = number_from(p, 1),
         .result = {.code = sample_code(p),
-                   .repeated = prng_chance(p, 500000),
+                   .is_duplicate = prng_chance(p, 500000),
                    .succeeded = prng_chance(p, 500000),
                    .revision = sample_number(p),
                    .index = sample_number(p),
@@ -259,12 +260,13 @@ static void sample_forward_reply(struct prng *p, struct peer_forward_reply *out)
 
 static void sample_refusal(struct prng *p, struct peer_refusal *out)
 {
-    *out = (struct peer_refusal){.code = -RD_EWRONG_CLUSTER, .is_copy = prng_chance(p, 500000)};
-    out->is_emptied = !out->is_copy;
+    *out = (struct peer_refusal){.code = -RD_EWRONG_CLUSTER,
+                                 .is_copied_store = prng_chance(p, 500000)};
+    out->sender_lost_its_data = !out->is_copied_store;
     if (prng_chance(p, 500000)) {
         out->code = -RD_EREMOVED;
-        out->is_lost = out->is_copy;
-        out->index = sample_number(p);
+        out->removed_by_recovery = out->is_copied_store;
+        out->removal_index = sample_number(p);
         if (prng_chance(p, 700000)) {
             out->cluster = sample_uuid(p);
         }
@@ -325,20 +327,20 @@ static void sample_progress(struct prng *p, struct peer_progress *out)
     *out = (struct peer_progress){
         .seq = number_from(p, 1),
         .term = sample_number(p),
-        .last = sample_number(p),
-        .application = (enum application_state)prng_range(p, 0, APPLICATION_STATES),
+        .last_index = sample_number(p),
+        .application_state = (enum application_state)prng_range(p, 0, APPLICATION_STATES),
         .members_count = (uint32_t)prng_range(p, 0, RAFT_MEMBERS_MAX + 1),
     };
     out->problems = sample_problems(p);
     for (uint32_t i = 0; i < out->members_count; i++) {
         out->members[i].id = i * 1000 + (uint32_t)prng_range(p, 1, 1000);
         out->members[i].match = sample_number(p);
-        out->members[i].contact_ms = prng_chance(p, 200000) ? UINT64_MAX : sample_number(p);
+        out->members[i].last_reply_ms_ago = prng_chance(p, 200000) ? UINT64_MAX : sample_number(p);
         out->members[i].silent_ms = sample_number(p);
         out->members[i].links = sample_links(p);
         out->members[i].host = sample_host(p);
         out->members[i].instance_list = sample_row(p, 2);
-        out->members[i].drops = (struct peer_drops){i % 2, i % 4, {UINT32_MAX, 0, i}};
+        out->members[i].drops = (struct peer_dropouts){i % 2, i % 4, {UINT32_MAX, 0, i}};
         out->members[i].verdict =
             (struct peer_verdict){(enum voter_verdict)prng_range(p, 0, VOTER_VERDICTS),
                                   (uint32_t)sample_number(p), (uint32_t)sample_number(p)};
@@ -432,10 +434,10 @@ static void assert_hello_equal(const struct peer_hello *a, const struct peer_hel
     assert_int_equal(a->membership_index, b->membership_index);
     assert_int_equal(a->is_copy, b->is_copy);
     assert_int_equal(a->is_stopping, b->is_stopping);
-    assert_int_equal(a->site.edition, b->site.edition);
+    assert_int_equal(a->site.change_count, b->site.change_count);
     assert_string_equal(a->site.text, b->site.text);
     assert_int_equal(a->survivor, b->survivor);
-    assert_int_equal(a->trial, b->trial);
+    assert_int_equal(a->connection_test, b->connection_test);
     assert_int_equal(a->dialled, b->dialled);
     assert_int_equal(a->heartbeat_ms, b->heartbeat_ms);
     assert_int_equal(a->users, b->users);
@@ -450,26 +452,34 @@ static void assert_hello_equal(const struct peer_hello *a, const struct peer_hel
     assert_string_equal(a->address, b->address);
     assert_string_equal(a->version, b->version);
     assert_string_equal(a->cluster_name, b->cluster_name);
-    assert_string_equal(a->member_list, b->member_list);
+    assert_string_equal(a->founder_list, b->founder_list);
     assert_int_equal(a->bindings_count, b->bindings_count);
     for (uint32_t i = 0; i < a->bindings_count; i++) {
-        assert_int_equal(a->bindings[i].id, b->bindings[i].id);
-        assert_uuid_equal(&a->bindings[i].store, &b->bindings[i].store);
-        assert_int_equal(a->bindings[i].promises.process, b->bindings[i].promises.process);
-        assert_int_equal(a->bindings[i].promises.term, b->bindings[i].promises.term);
-        assert_int_equal(a->bindings[i].promises.index, b->bindings[i].promises.index);
-        assert_int_equal(a->bindings[i].promises.log_term, b->bindings[i].promises.log_term);
-        assert_int_equal(a->bindings[i].promises.voted, b->bindings[i].promises.voted);
-        assert_string_equal(a->bindings[i].name.text, b->bindings[i].name.text);
-        assert_string_equal(a->bindings[i].name.site.text, b->bindings[i].name.site.text);
-        assert_int_equal(a->bindings[i].name.site.edition, b->bindings[i].name.site.edition);
-        assert_int_equal(a->bindings[i].name.session, b->bindings[i].name.session);
-        assert_int_equal(a->bindings[i].name.incarnation, b->bindings[i].name.incarnation);
+        assert_int_equal(a->store_bindings[i].id, b->store_bindings[i].id);
+        assert_uuid_equal(&a->store_bindings[i].store, &b->store_bindings[i].store);
+        assert_int_equal(a->store_bindings[i].promises.process_nonce,
+                         b->store_bindings[i].promises.process_nonce);
+        assert_int_equal(a->store_bindings[i].promises.term, b->store_bindings[i].promises.term);
+        assert_int_equal(a->store_bindings[i].promises.acked_index,
+                         b->store_bindings[i].promises.acked_index);
+        assert_int_equal(a->store_bindings[i].promises.acked_log_term,
+                         b->store_bindings[i].promises.acked_log_term);
+        assert_int_equal(a->store_bindings[i].promises.voted_for_us,
+                         b->store_bindings[i].promises.voted_for_us);
+        assert_string_equal(a->store_bindings[i].name.text, b->store_bindings[i].name.text);
+        assert_string_equal(a->store_bindings[i].name.site.text,
+                            b->store_bindings[i].name.site.text);
+        assert_int_equal(a->store_bindings[i].name.site.change_count,
+                         b->store_bindings[i].name.site.change_count);
+        assert_int_equal(a->store_bindings[i].name.member_session,
+                         b->store_bindings[i].name.member_session);
+        assert_int_equal(a->store_bindings[i].name.incarnation,
+                         b->store_bindings[i].name.incarnation);
     }
-    assert_int_equal(a->found_count, b->found_count);
-    for (uint32_t i = 0; i < a->found_count; i++) {
-        assert_int_equal(a->found[i].id, b->found[i].id);
-        assert_string_equal(a->found[i].address, b->found[i].address);
+    assert_int_equal(a->moved_count, b->moved_count);
+    for (uint32_t i = 0; i < a->moved_count; i++) {
+        assert_int_equal(a->moved_members[i].id, b->moved_members[i].id);
+        assert_string_equal(a->moved_members[i].address, b->moved_members[i].address);
     }
 }
 
@@ -492,7 +502,7 @@ static void assert_raft_equal(const struct raft_msg *a, const struct raft_msg *b
     assert_int_equal(a->transfer, b->transfer);
     assert_int_equal(a->hold_ms, b->hold_ms);
     assert_int_equal(a->handover_reason, b->handover_reason);
-    assert_int_equal(a->reason_subject, b->reason_subject);
+    assert_int_equal(a->reason_app_hash, b->reason_app_hash);
     assert_int_equal(a->moves, b->moves);
     assert_int_equal(a->offset, b->offset);
     assert_int_equal(a->done, b->done);
@@ -503,7 +513,7 @@ static void assert_raft_equal(const struct raft_msg *a, const struct raft_msg *b
         assert_int_equal(a->entries[i].index, b->entries[i].index);
         assert_int_equal(a->entries[i].term, b->entries[i].term);
         assert_int_equal(a->entries[i].type, b->entries[i].type);
-        assert_int_equal(b->entries[i].chain, 0);
+        assert_int_equal(b->entries[i].chain_hash, 0);
         assert_blob_equal(a->entries[i].data, b->entries[i].data);
     }
 }
@@ -511,7 +521,7 @@ static void assert_raft_equal(const struct raft_msg *a, const struct raft_msg *b
 static void assert_result_equal(const struct state_result *a, const struct state_result *b)
 {
     assert_int_equal(a->code, b->code);
-    assert_int_equal(a->repeated, b->repeated);
+    assert_int_equal(a->is_duplicate, b->is_duplicate);
     assert_int_equal(a->succeeded, b->succeeded);
     assert_int_equal(a->revision, b->revision);
     assert_int_equal(a->index, b->index);
@@ -524,20 +534,21 @@ static void assert_progress_equal(const struct peer_progress *a, const struct pe
 {
     assert_int_equal(a->seq, b->seq);
     assert_int_equal(a->term, b->term);
-    assert_int_equal(a->last, b->last);
+    assert_int_equal(a->last_index, b->last_index);
     assert_int_equal(a->members_count, b->members_count);
-    assert_int_equal(a->application, b->application);
+    assert_int_equal(a->application_state, b->application_state);
     assert_problems_equal(&a->problems, &b->problems);
     for (uint32_t i = 0; i < a->members_count; i++) {
         assert_int_equal(a->members[i].id, b->members[i].id);
         assert_int_equal(a->members[i].match, b->members[i].match);
-        assert_int_equal(a->members[i].contact_ms, b->members[i].contact_ms);
+        assert_int_equal(a->members[i].last_reply_ms_ago, b->members[i].last_reply_ms_ago);
         assert_int_equal(a->members[i].silent_ms, b->members[i].silent_ms);
         assert_int_equal(a->members[i].disk, b->members[i].disk);
-        assert_memory_equal(&a->members[i].links, &b->members[i].links, sizeof(struct peer_links));
+        assert_memory_equal(&a->members[i].links, &b->members[i].links,
+                            sizeof(struct peer_missing_links));
         assert_memory_equal(&a->members[i].host, &b->members[i].host, sizeof(struct peer_host));
         assert_row_equal(a->members[i].instance_list, b->members[i].instance_list);
-        assert_int_equal(a->members[i].drops.is_out, b->members[i].drops.is_out);
+        assert_int_equal(a->members[i].drops.is_absent, b->members[i].drops.is_absent);
         assert_int_equal(a->members[i].drops.count, b->members[i].drops.count);
         assert_memory_equal(a->members[i].drops.ages_ms, b->members[i].drops.ages_ms,
                             a->members[i].drops.count * sizeof(uint32_t));
@@ -595,11 +606,12 @@ void assert_peer_equal(const struct peer_msg *a, const struct peer_msg *b)
         assert_raft_equal(&a->raft, &b->raft);
         return;
     case PEER_FORWARD:
-        assert_int_equal(a->forward.request.node, b->forward.request.node);
+        assert_int_equal(a->forward.request.origin_node, b->forward.request.origin_node);
         assert_int_equal(a->forward.request.incarnation, b->forward.request.incarnation);
         assert_int_equal(a->forward.request.seq, b->forward.request.seq);
-        assert_int_equal(a->forward.request.floor, b->forward.request.floor);
-        assert_int_equal(a->forward.session, b->forward.session);
+        assert_int_equal(a->forward.request.lowest_pending_seq,
+                         b->forward.request.lowest_pending_seq);
+        assert_int_equal(a->forward.origin_session, b->forward.origin_session);
         assert_blob_equal(a->forward.txn, b->forward.txn);
         return;
     case PEER_FORWARD_REPLY:
@@ -614,15 +626,15 @@ void assert_peer_equal(const struct peer_msg *a, const struct peer_msg *b)
         assert_int_equal(a->refusal->code, b->refusal->code);
         assert_string_equal(a->refusal->why, b->refusal->why);
         assert_uuid_equal(&a->refusal->cluster, &b->refusal->cluster);
-        assert_int_equal(a->refusal->is_copy, b->refusal->is_copy);
-        assert_int_equal(a->refusal->is_emptied, b->refusal->is_emptied);
-        assert_int_equal(a->refusal->is_lost, b->refusal->is_lost);
-        assert_int_equal(a->refusal->index, b->refusal->index);
+        assert_int_equal(a->refusal->is_copied_store, b->refusal->is_copied_store);
+        assert_int_equal(a->refusal->sender_lost_its_data, b->refusal->sender_lost_its_data);
+        assert_int_equal(a->refusal->removed_by_recovery, b->refusal->removed_by_recovery);
+        assert_int_equal(a->refusal->removal_index, b->refusal->removal_index);
         return;
     case PEER_PROGRESS_ASK:
         assert_int_equal(a->progress_ask.seq, b->progress_ask.seq);
         assert_memory_equal(&a->progress_ask.links, &b->progress_ask.links,
-                            sizeof(struct peer_links));
+                            sizeof(struct peer_missing_links));
         assert_memory_equal(&a->progress_ask.host, &b->progress_ask.host, sizeof(struct peer_host));
         assert_row_equal(a->progress_ask.instance_list, b->progress_ask.instance_list);
         assert_problems_equal(&a->progress_ask.problems, &b->progress_ask.problems);
@@ -648,7 +660,7 @@ struct frame sample_frame(const struct buf *b, size_t at)
     struct frame f = {0};
 
     assert_int_equal(frame_parse(b->data + at, b->size - at, FRAME_PEER_MAX, &f, NULL), 1);
-    assert_int_equal(f.total, b->size - at);
+    assert_int_equal(f.total_size, b->size - at);
     return f;
 }
 
@@ -763,7 +775,7 @@ int sample_decode_body(const ProtobufCMessage *envelope, size_t payload_size)
     struct blob *payload = blob_new(payload_size);
 
     memset(payload->data, 'p', payload_size);
-    size_t at = field_pack(envelope, payload_size, &b);
+    size_t at = field_pack_frame_header(envelope, payload_size, &b);
     buf_put(&b, payload->data, payload_size);
     frame_end(&b, at);
     blob_unref(payload);

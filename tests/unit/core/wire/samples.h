@@ -33,7 +33,7 @@ void sample_reply(struct prng *p, struct admin_reply *out);
 
 void assert_blob_equal(const struct blob *a, const struct blob *b);
 void assert_leases_equal(const struct peer_leases *a, const struct peer_leases *b);
-struct peer_links sample_links(struct prng *p);
+struct peer_missing_links sample_links(struct prng *p);
 struct peer_problems sample_problems(struct prng *p);
 void assert_problems_equal(const struct peer_problems *a, const struct peer_problems *b);
 void assert_row_equal(const struct blob *a, const struct blob *b);

@@ -15,7 +15,7 @@ struct peer_leases *sample_leases(struct prng *p)
     struct peer_leases *l = mem_zalloc(peer_leases_size(count));
     uint64_t seq = sample_number(p) + 1;
 
-    l->process = prng_next(p);
+    l->requester_process = prng_next(p);
     l->is_reply = prng_chance(p, 500000);
     l->count = count;
     for (struct peer_lease *item = l->items; item < l->items + count; item++) {
@@ -23,8 +23,8 @@ struct peer_leases *sample_leases(struct prng *p)
         item->seq = seq;
         item->id = sample_number(p);
         item->renews = prng_chance(p, 500000);
-        item->binds_later_leaders = prng_chance(p, 500000);
-        item->is_ending = prng_chance(p, 500000);
+        item->must_hold_after_failover = prng_chance(p, 500000);
+        item->is_being_revoked = prng_chance(p, 500000);
         item->ttl_s = sample_number(p) % (STATE_TTL_MAX_S + 1);
         item->remaining_ms = prng_range(p, 0, item->ttl_s * 1000 + 1);
     }
@@ -33,15 +33,16 @@ struct peer_leases *sample_leases(struct prng *p)
 
 void assert_leases_equal(const struct peer_leases *a, const struct peer_leases *b)
 {
-    assert_int_equal(a->process, b->process);
+    assert_int_equal(a->requester_process, b->requester_process);
     assert_int_equal(a->is_reply, b->is_reply);
     assert_int_equal(a->count, b->count);
     for (uint32_t i = 0; i < a->count; i++) {
         assert_int_equal(a->items[i].seq, b->items[i].seq);
         assert_int_equal(a->items[i].id, b->items[i].id);
         assert_int_equal(a->items[i].renews, b->items[i].renews);
-        assert_int_equal(a->items[i].binds_later_leaders, b->items[i].binds_later_leaders);
-        assert_int_equal(a->items[i].is_ending, b->items[i].is_ending);
+        assert_int_equal(a->items[i].must_hold_after_failover,
+                         b->items[i].must_hold_after_failover);
+        assert_int_equal(a->items[i].is_being_revoked, b->items[i].is_being_revoked);
         assert_int_equal(a->items[i].ttl_s, b->items[i].ttl_s);
         assert_int_equal(a->items[i].remaining_ms, b->items[i].remaining_ms);
     }

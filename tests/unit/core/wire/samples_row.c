@@ -13,12 +13,12 @@ struct peer_host sample_host(struct prng *p)
     struct peer_host host = {.is_reported = prng_chance(p, 700000)};
 
     host.is_drained = host.is_reported && prng_chance(p, 500000);
-    host.has_exec = host.is_reported && prng_chance(p, 500000);
+    host.has_holder = host.is_reported && prng_chance(p, 500000);
     if (host.is_reported) {
         for (uint32_t rank = 0; rank < APPLICATION_RANKS; rank++) {
-            host.applications[rank] = (uint32_t)sample_number(p);
+            host.app_counts_by_rank[rank] = (uint32_t)sample_number(p);
         }
-        host.failures = (uint32_t)sample_number(p);
+        host.app_failure_count = (uint32_t)sample_number(p);
         host.failed_ms_ago = (uint32_t)sample_number(p);
         host.priority = (uint32_t)sample_number(p);
     }
@@ -39,24 +39,24 @@ static void sample_entry(struct prng *p, struct application_entry *e)
     if (e->key.kind == KIND_NAMED) {
         memset(e->key.name, 'n', prng_range(p, 1, APPLICATION_NAME_SIZE));
     } else {
-        e->key.number = (uint32_t)prng_range(p, 0, APPLICATION_NUMBERS_MAX);
+        e->key.unnamed_index = (uint32_t)prng_range(p, 0, APPLICATION_NUMBERS_MAX);
     }
-    e->status.since_ms = sample_age(p);
-    e->status.gone_ms = sample_age(p);
-    e->status.lost_ms = sample_age(p);
-    e->status.failed_ms = sample_age(p);
-    e->status.suspect_ms = (uint32_t)sample_number(p);
+    e->status.connected_ms_ago = sample_age(p);
+    e->status.last_worked_ms_ago = sample_age(p);
+    e->status.lost_ms_ago = sample_age(p);
+    e->status.failed_ms_ago = sample_age(p);
+    e->status.suspect_left_ms = (uint32_t)sample_number(p);
     e->status.failures = (uint32_t)sample_number(p);
     e->status.crashes = (uint32_t)sample_number(p);
-    e->status.finishes = (uint32_t)sample_number(p);
-    e->status.cause = (enum handover_reason)prng_range(p, 0, HANDOVER_REASONS);
-    e->status.is_trusted = prng_chance(p, 500000);
+    e->status.finished_runs = (uint32_t)sample_number(p);
+    e->status.end_cause = (enum handover_reason)prng_range(p, 0, HANDOVER_REASONS);
+    e->status.is_privileged = prng_chance(p, 500000);
     e->status.is_starting = prng_chance(p, 500000);
     e->status.has_crashed = prng_chance(p, 500000);
     e->status.failed_again = prng_chance(p, 500000);
-    e->status.has_given_up = prng_chance(p, 500000);
+    e->status.has_ended_unrequested = prng_chance(p, 500000);
     e->status.pid = (uint32_t)sample_number(p);
-    e->status.start_ms = (uint32_t)sample_number(p);
+    e->status.start_timeout_ms = (uint32_t)sample_number(p);
     e->status.check_failing_ms = (uint32_t)sample_number(p);
 }
 
@@ -90,8 +90,8 @@ static struct blob *sample_services(struct prng *p)
 
     sent->term = prng_range(p, 1, 1000);
     sent->polled_at = -(service_time)prng_range(p, 0, 1000);
-    sent->began_at = sent->polled_at * 7;
-    sent->is_of_leader = prng_range(p, 0, 2);
+    sent->history_began_at = sent->polled_at * 7;
+    sent->was_polled_by_leader = prng_range(p, 0, 2);
     for (struct service_status *s = sent->items; sent->count < count; s++, sent->count++) {
         s->key = prng_range(p, 0, UINT64_MAX);
         memset(s->application, 'x', prng_range(p, 0, APPLICATION_NAME_SIZE));
@@ -111,7 +111,7 @@ static struct blob *sample_services(struct prng *p)
         s->lost_quorum = prng_range(p, 0, 2);
         for (size_t i = prng_range(p, 0, SERVICE_STANDBYS_MAX + 1); i-- > 0;) {
             s->failed_starts[i].member = (uint32_t)prng_range(p, 1, UINT32_MAX);
-            s->failed_starts[i].instance = prng_range(p, 0, UINT64_MAX);
+            s->failed_starts[i].waiting_instance_id = prng_range(p, 0, UINT64_MAX);
         }
     }
     return blob;
@@ -129,7 +129,7 @@ struct peer_problems sample_problems(struct prng *p)
     for (size_t i = 0; i < count; i++) {
         findings[i].code = (enum problem_code)prng_range(p, 0, PROBLEM_CODE_COUNT);
         findings[i].member = (raft_id)prng_range(p, 1, UINT32_MAX);
-        findings[i].by = (raft_id)prng_range(p, 1, UINT32_MAX);
+        findings[i].found_by = (raft_id)prng_range(p, 1, UINT32_MAX);
         memset(findings[i].detail, 'x', prng_range(p, 0, PEER_DETAIL_SIZE));
     }
     for (size_t i = 0; i < ages; i++) {
@@ -148,14 +148,14 @@ void assert_problems_equal(const struct peer_problems *a, const struct peer_prob
     assert_blob_equal(a->services, b->services);
 }
 
-struct peer_links sample_links(struct prng *p)
+struct peer_missing_links sample_links(struct prng *p)
 {
-    struct peer_links links = {.is_reported = prng_chance(p, 700000)};
+    struct peer_missing_links links = {.is_reported = prng_chance(p, 700000)};
 
     if (links.is_reported) {
-        links.membership = sample_number(p);
+        links.membership_index = sample_number(p);
         links.count = (uint16_t)prng_range(p, 0, PEER_LINKS_MAX + 1);
-        links.lasting = (1U << links.count) - (1U << prng_range(p, 0, links.count + 1U));
+        links.long_missing_mask = (1U << links.count) - (1U << prng_range(p, 0, links.count + 1U));
     }
     for (uint32_t i = 0; i < links.count; i++) {
         links.ids[i] = (raft_id)prng_range(p, 1, UINT32_MAX);

@@ -56,10 +56,11 @@ static void test_reply_identity(void **arg)
         if (in.message) { /* the other function has to give the same bytes */
             memcpy(message, in.message->data, in.message->size);
         }
-        assert_int_equal(
-            admin_reply_put(&put, in.id, in.code, in.more, in.leader, in.message ? message : NULL,
-                            in.json ? in.json->data : NULL, in.json ? in.json->size : 0),
-            0);
+        assert_int_equal(admin_reply_put(&put, in.id, in.code, in.has_more_replies, in.leader_id,
+                                         in.message ? message : NULL,
+                                         in.json ? in.json->data : NULL,
+                                         in.json ? in.json->size : 0),
+                         0);
         assert_int_equal(put.size, b.size);
         assert_memory_equal(put.data, b.data, b.size);
         admin_reply_done(&in);
@@ -78,18 +79,18 @@ static void test_golden_request(void **arg)
         .timeout_ms = 10000,
         .key = blob_copy("k", 1),
         .value = blob_copy("val", 3),
-        .if_revision_set = true, /* 0, but present on the wire */
-        .fence_set = true,
+        .has_if_revision = true, /* 0, but present on the wire */
+        .has_fence = true,
         .fence = 7,
-        .stale = true,
+        .allow_stale_read = true,
         .limit = 5,
         .member_id = 4,
         .address = "h:1",
         .learner = true,
         .no_wait = true,
         .force = true,
-        .text = "t",
-        .replaces = 3,
+        .text_argument = "t",
+        .replaced_member_id = 3,
     };
 
     (void)arg;
@@ -147,7 +148,7 @@ static void test_request_limits_at_encode(void **arg)
     r.value = blob_new(STATE_VALUE_MAX + 1);
     assert_int_equal(admin_request_encode(&r, &b), -RD_ETOO_LARGE);
     admin_request_done(&r);
-    (void)snprintf(r.text, sizeof r.text, "\xff");
+    (void)snprintf(r.text_argument, sizeof r.text_argument, "\xff");
     assert_int_equal(admin_request_encode(&r, &b), -RD_EINVALID);
     assert_int_equal(b.size, size); /* nothing was appended */
     buf_done(&b);
@@ -163,9 +164,9 @@ static void fill(void)
 {
     raftd__admin__request__init(&request);
     request.id = 77;
-    request.command = request.address = request.text = field_view(some_bytes, 5);
+    request.command = request.address = request.text = field_wrap_bytes(some_bytes, 5);
     request.key_presence_case = RAFTD__ADMIN__REQUEST__KEY_PRESENCE_KEY;
-    request.key = field_view(some_bytes, 5);
+    request.key = field_wrap_bytes(some_bytes, 5);
     request.has_value = 1;
     payload_size = 5;
 }
@@ -178,7 +179,7 @@ static int decode(void)
 
     memset(&out, 0x77, sizeof out);
     memset(payload->data, 'p', payload_size);
-    size_t at = field_pack(&request.base, payload_size, &b);
+    size_t at = field_pack_frame_header(&request.base, payload_size, &b);
     buf_put(&b, payload->data, payload_size);
     frame_end(&b, at);
     struct frame f = sample_frame(&b, 0);
@@ -188,8 +189,8 @@ static int decode(void)
         admin_request_done(&out);
     } else if (code == -RD_ETOO_LARGE) { /* only the id and the reason; nothing to free */
         const struct admin_request id_only = {.id = 77};
-        assert_non_null(strstr(out.text, " bytes, the limit is "));
-        memset(out.text, 0, sizeof out.text);
+        assert_non_null(strstr(out.text_argument, " bytes, the limit is "));
+        memset(out.text_argument, 0, sizeof out.text_argument);
         assert_request_equal(&out, &id_only);
     } else {
         assert_int_equal(out.id, 0x7777777777777777); /* unchanged */
@@ -211,19 +212,19 @@ static void test_request_fields(void **arg)
     TOO_LARGE("value above its limit", payload_size = STATE_VALUE_MAX + 1);
     ACCEPTS("key at its limit", request.key.len = STATE_KEY_MAX);
     TOO_LARGE("key above its limit", request.key.len = STATE_KEY_MAX + 1);
-    ACCEPTS("any bytes as key", request.key = field_view("\0\xff", 2));
-    ACCEPTS("lock at its limit", request.lock = field_view(some_bytes, STATE_SHORT_KEY_MAX));
+    ACCEPTS("any bytes as key", request.key = field_wrap_bytes("\0\xff", 2));
+    ACCEPTS("lock at its limit", request.lock = field_wrap_bytes(some_bytes, STATE_SHORT_KEY_MAX));
     TOO_LARGE("lock above its limit",
-              request.lock = field_view(some_bytes, STATE_SHORT_KEY_MAX + 1));
+              request.lock = field_wrap_bytes(some_bytes, STATE_SHORT_KEY_MAX + 1));
     ACCEPTS("command at its limit", request.command.len = 31);
     TOO_LARGE("command above its limit", request.command.len = 32);
-    REFUSES("NUL in command", request.command = field_view("a\0", 2));
+    REFUSES("NUL in command", request.command = field_wrap_bytes("a\0", 2));
     ACCEPTS("address at its limit", request.address.len = 269);
     TOO_LARGE("address above its limit", request.address.len = 270);
-    REFUSES("address in Latin-1", request.address = field_view("\xe9", 1));
+    REFUSES("address in Latin-1", request.address = field_wrap_bytes("\xe9", 1));
     ACCEPTS("text at its limit", request.text.len = 64);
     TOO_LARGE("text above its limit", request.text.len = 65);
-    REFUSES("text in Latin-1", request.text = field_view("\xe9", 1));
+    REFUSES("text in Latin-1", request.text = field_wrap_bytes("\xe9", 1));
 }
 
 static void test_reply_json_limit(void **arg)
@@ -321,8 +322,8 @@ static void test_reply_message_limit_at_decode(void **arg)
     memset(message, 'm', ADMIN_MESSAGE_MAX + 1);
     raftd__admin__reply__init(&m);
     m.id = 6;
-    m.message = field_view(message, ADMIN_MESSAGE_MAX + 1);
-    size_t at = field_pack(&m.base, 0, &b);
+    m.message = field_wrap_bytes(message, ADMIN_MESSAGE_MAX + 1);
+    size_t at = field_pack_frame_header(&m.base, 0, &b);
     frame_end(&b, at);
     struct frame f = sample_frame(&b, 0);
     assert_int_equal(admin_reply_decode(&f, &out), -RD_ETOO_LARGE);
@@ -413,9 +414,9 @@ static void test_golden_leases_and_watches(void **arg)
                                      .command = "c",
                                      .lease = 300,
                                      .ttl_ms = 2000,
-                                     .prefix = true,
-                                     .after_set = true,
-                                     .progress = true};
+                                     .is_prefix_watch = true,
+                                     .has_start_after = true,
+                                     .wants_watch_progress = true};
     struct admin_request out;
     struct buf b = BUF_INIT;
 
@@ -429,11 +430,12 @@ static void test_golden_leases_and_watches(void **arg)
     buf_done(&b);
 }
 
-/* A raftd that reads field 25 and not `linger_ms` would release a lock whose address is still there. */
+/* A raftd that reads field 25 and not `cgroup_linger_ms` would release a lock whose address is
+ * still there. */
 static void test_golden_lingering_cgroup(void **arg)
 {
     struct admin_request in = {
-        .id = 1, .command = "c", .cgroup = blob_copy("/", 1), .linger_ms = 5};
+        .id = 1, .command = "c", .cgroup = blob_copy("/", 1), .cgroup_linger_ms = 5};
     struct buf b = BUF_INIT;
 
     (void)arg;

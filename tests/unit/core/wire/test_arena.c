@@ -26,11 +26,11 @@ static void *take(struct arena *a, size_t size)
 static void test_cap(void **arg)
 {
     (void)arg;
-    assert_int_equal(arena_cap(0), 64 * 1024);
-    assert_int_equal(arena_cap(100), 64 * 1024 + 1600);
-    assert_int_equal(arena_cap(FRAME_HEADER_MAX), 64 * 1024 + 16 * FRAME_HEADER_MAX);
-    assert_int_equal(arena_cap(8 * 1024 * 1024), 8 * 1024 * 1024);
-    assert_int_equal(arena_cap(SIZE_MAX), 8 * 1024 * 1024);
+    assert_int_equal(arena_size_limit(0), 64 * 1024);
+    assert_int_equal(arena_size_limit(100), 64 * 1024 + 1600);
+    assert_int_equal(arena_size_limit(FRAME_HEADER_MAX), 64 * 1024 + 16 * FRAME_HEADER_MAX);
+    assert_int_equal(arena_size_limit(8 * 1024 * 1024), 8 * 1024 * 1024);
+    assert_int_equal(arena_size_limit(SIZE_MAX), 8 * 1024 * 1024);
 }
 
 static void test_first_block_needs_no_heap(void **arg)
@@ -38,7 +38,7 @@ static void test_first_block_needs_no_heap(void **arg)
     struct arena a;
 
     (void)arg;
-    arena_init(&a, arena_cap(0));
+    arena_init(&a, arena_size_limit(0));
     for (size_t i = 0; i < ARENA_FIRST / ARENA_ALIGN; i++) {
         assert_non_null(take(&a, 1));
         assert_null(a.chunks);
@@ -56,7 +56,7 @@ static void test_never_above_the_cap(void **arg)
     (void)arg;
     for (int round = 0; round < 200; round++) {
         struct arena a;
-        size_t cap = arena_cap((size_t)prng_range(&p, 0, 65536));
+        size_t cap = arena_size_limit((size_t)prng_range(&p, 0, 65536));
         size_t taken = 0;
         arena_init(&a, cap);
         for (;;) {
@@ -77,7 +77,7 @@ static void test_absurd_sizes(void **arg)
     struct arena a;
 
     (void)arg;
-    arena_init(&a, arena_cap(0));
+    arena_init(&a, arena_size_limit(0));
     assert_null(take(&a, SIZE_MAX));
     assert_null(take(&a, 8 * 1024 * 1024 + 1));
     assert_null(take(&a, 64 * 1024 + 1));
@@ -103,15 +103,16 @@ static void test_submessage_bomb(void **arg)
         buf_put(&envelope, (const uint8_t[]){0x72, 0x00}, 2); /* an empty binding */
     }
     struct frame f = sample_wrap(&b, envelope.data, envelope.size, NULL, 0);
-    arena_init(&a, arena_cap(f.header_size));
-    size_t before = a.budget;
-    assert_null(arena_unpack(&a, &raftd__peer__envelope__descriptor, &f));
-    assert_true(a.budget <= before);
-    assert_true(before - a.budget <= 64 * 1024 + 16 * FRAME_HEADER_MAX);
+    arena_init(&a, arena_size_limit(f.header_size));
+    size_t before = a.heap_bytes_left;
+    assert_null(arena_unpack_protobuf(&a, &raftd__peer__envelope__descriptor, &f));
+    assert_true(a.heap_bytes_left <= before);
+    assert_true(before - a.heap_bytes_left <= 64 * 1024 + 16 * FRAME_HEADER_MAX);
     arena_done(&a);
     /* With a very large cap the message is valid, so only the cap has refused it. */
     arena_init(&a, 8 * 1024 * 1024);
-    const Raftd__Peer__Envelope *e = arena_unpack(&a, &raftd__peer__envelope__descriptor, &f);
+    const Raftd__Peer__Envelope *e =
+        arena_unpack_protobuf(&a, &raftd__peer__envelope__descriptor, &f);
     assert_non_null(e);
     assert_int_equal(e->hello->n_bindings, inner / 2);
     arena_done(&a);
@@ -132,8 +133,8 @@ static void test_unknown_field_bomb(void **arg)
         buf_put(&envelope, (const uint8_t[]){0xf8, 0x3f, 0x01}, 3); /* field 1023, varint 1 */
     }
     struct frame f = sample_wrap(&b, envelope.data, envelope.size, NULL, 0);
-    arena_init(&a, arena_cap(f.header_size));
-    assert_null(arena_unpack(&a, &raftd__admin__request__descriptor, &f));
+    arena_init(&a, arena_size_limit(f.header_size));
+    assert_null(arena_unpack_protobuf(&a, &raftd__admin__request__descriptor, &f));
     arena_done(&a);
     buf_done(&envelope);
     buf_done(&b);

@@ -47,9 +47,9 @@ static void test_repair_text(void **arg)
 static void test_is_text(void **arg)
 {
     ProtobufCBinaryData empty = {0, NULL};
-    ProtobufCBinaryData plain = field_view("abc", 3);
-    ProtobufCBinaryData nul = field_view("a\0c", 3);
-    ProtobufCBinaryData latin = field_view("\xe9", 1);
+    ProtobufCBinaryData plain = field_wrap_bytes("abc", 3);
+    ProtobufCBinaryData nul = field_wrap_bytes("a\0c", 3);
+    ProtobufCBinaryData latin = field_wrap_bytes("\xe9", 1);
 
     (void)arg;
     assert_true(field_is_text(&empty));
@@ -61,13 +61,13 @@ static void test_is_text(void **arg)
 static void test_uuid(void **arg)
 {
     struct uuid none = {{0}}, some = {{0}};
-    ProtobufCBinaryData zeros = field_view(none.bytes, 16);
-    ProtobufCBinaryData shorter = field_view("0123456789abcde", 15);
+    ProtobufCBinaryData zeros = field_wrap_bytes(none.bytes, 16);
+    ProtobufCBinaryData shorter = field_wrap_bytes("0123456789abcde", 15);
 
     (void)arg;
     some.bytes[15] = 1;
-    assert_int_equal(field_uuid(&none).len, 0);
-    ProtobufCBinaryData b = field_uuid(&some);
+    assert_int_equal(field_wrap_uuid(&none).len, 0);
+    ProtobufCBinaryData b = field_wrap_uuid(&some);
     assert_int_equal(b.len, 16);
     assert_true(field_is_uuid(&b));
     struct uuid back = field_copy_uuid(&b);
@@ -83,7 +83,7 @@ static void test_uuid(void **arg)
 static void test_text(void **arg)
 {
     char array[4] = "abc", copy[4];
-    ProtobufCBinaryData b = field_text(array, sizeof array);
+    ProtobufCBinaryData b = field_wrap_text(array, sizeof array);
 
     (void)arg;
     assert_int_equal(b.len, 3);
@@ -97,10 +97,10 @@ static void test_text(void **arg)
 static void test_numbers_and_codes(void **arg)
 {
     (void)arg;
-    assert_true(field_is_in_range(0));
-    assert_true(field_is_in_range(INT64_MAX));
-    assert_false(field_is_in_range((uint64_t)INT64_MAX + 1));
-    assert_false(field_is_in_range(UINT64_MAX));
+    assert_true(field_fits_int64(0));
+    assert_true(field_fits_int64(INT64_MAX));
+    assert_false(field_fits_int64((uint64_t)INT64_MAX + 1));
+    assert_false(field_fits_int64(UINT64_MAX));
     assert_true(field_is_error_code(0));
     assert_true(field_is_error_code(RD_ENOT_LEADER));
     assert_true(field_is_error_code(RD_EDAEMON));

@@ -158,8 +158,8 @@ static void test_byte_by_byte(void **arg)
         int rc = frame_parse(copy, size - start, LIMIT, &f, &need);
         if (size == ends[found]) {
             assert_int_equal(rc, 1);
-            assert_int_equal(f.total, size - start);
-            assert_int_equal(need, f.total);
+            assert_int_equal(f.total_size, size - start);
+            assert_int_equal(need, f.total_size);
             assert_int_equal(f.header_size, strlen(envelopes[found]));
             assert_int_equal(f.payload_size, strlen(payloads[found]));
             start = ends[found++];

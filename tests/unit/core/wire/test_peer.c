@@ -42,7 +42,7 @@ static void test_golden_forward(void **arg)
 {
     struct peer_msg m = {
         .type = PEER_FORWARD,
-        .forward = {.request = {2, 3, 500, 499}, .session = 7, .txn = blob_copy("txn", 3)}};
+        .forward = {.request = {2, 3, 500, 499}, .origin_session = 7, .txn = blob_copy("txn", 3)}};
 
     (void)arg;
     assert_golden(&m, "15000000 01 00 0e00"
@@ -58,7 +58,7 @@ static void test_golden_forward_reply(void **arg)
                                      .forward_reply = {.incarnation = 3,
                                                        .seq = 500,
                                                        .result = {.code = -RD_ECONFLICT,
-                                                                  .repeated = true,
+                                                                  .is_duplicate = true,
                                                                   .succeeded = true,
                                                                   .revision = 9,
                                                                   .index = 40,
@@ -77,7 +77,7 @@ static void test_golden_refusal(void **arg)
     assert_golden(&(struct peer_msg){.type = PEER_REFUSAL, .refusal = &r}, "0d000000 01 00 0900"
                                                                            "2a07 08f607 1202 6e6f");
     r.code = -RD_EREMOVED;
-    r.index = 9;
+    r.removal_index = 9;
     memset(&r.cluster, 0xcc, sizeof r.cluster);
     assert_golden(&(struct peer_msg){.type = PEER_REFUSAL, .refusal = &r},
                   "21000000 01 00 1d00"
@@ -86,16 +86,16 @@ static void test_golden_refusal(void **arg)
 
 static void test_golden_progress(void **arg)
 {
-    struct peer_progress p = {.seq = 3, .term = 7, .last = 500, .members_count = 3};
+    struct peer_progress p = {.seq = 3, .term = 7, .last_index = 500, .members_count = 3};
 
     (void)arg;
     p.members[0].id = 1;
     p.members[0].match = 500;
     p.members[1].id = 2;
     p.members[1].match = 499;
-    p.members[1].contact_ms = 40;
+    p.members[1].last_reply_ms_ago = 40;
     p.members[2].id = 3;
-    p.members[2].contact_ms = UINT64_MAX; /* has not answered yet */
+    p.members[2].last_reply_ms_ago = UINT64_MAX; /* has not answered yet */
     assert_golden(&(struct peer_msg){.type = PEER_PROGRESS_ASK, .progress_ask = {.seq = 3}},
                   "08000000 01 00 0400"
                   "3202 0803");
@@ -327,18 +327,18 @@ static void test_refusal_fields(void **arg)
     e.refusal = &m;
     assert_int_equal(sample_decode_body(&e.base, 0), BAD); /* code 0 */
     m.code = RD_EREMOVED;
-    m.why = field_view(some_bytes, PEER_WHY_SIZE - 1);
+    m.why = field_wrap_bytes(some_bytes, PEER_WHY_SIZE - 1);
     assert_int_equal(sample_decode_body(&e.base, 0), 0);
     assert_int_equal(sample_decode_body(&e.base, 1), BAD);
     m.why.len++;
     assert_int_equal(sample_decode_body(&e.base, 0), BAD);
     m.why.len = 2;
     m.index = INT64_MAX;
-    m.cluster = field_view(some_bytes, 16);
+    m.cluster = field_wrap_bytes(some_bytes, 16);
     assert_int_equal(sample_decode_body(&e.base, 0), 0);
     m.cluster.len = 15;
     assert_int_equal(sample_decode_body(&e.base, 0), BAD);
-    m.cluster = field_view(zero_bytes, 16);
+    m.cluster = field_wrap_bytes(zero_bytes, 16);
     assert_int_equal(sample_decode_body(&e.base, 0), BAD);
     m.cluster.len = 0;
     assert_int_equal(sample_decode_body(&e.base, 0), 0);
@@ -349,7 +349,7 @@ static void test_refusal_fields(void **arg)
 /* The proof of a removal is neither sent nor read with other error numbers. */
 static void test_only_a_removal_is_proven(void **arg)
 {
-    struct peer_refusal r = {.code = -RD_EINVALID, .why = "no", .index = 9};
+    struct peer_refusal r = {.code = -RD_EINVALID, .why = "no", .removal_index = 9};
     struct peer_msg msg = {.type = PEER_REFUSAL, .refusal = &r}, out;
     struct buf b = BUF_INIT;
 
@@ -364,7 +364,7 @@ static void test_only_a_removal_is_proven(void **arg)
         0);
     assert_int_equal(out.refusal->code, -RD_EINVALID);
     assert_false(uuid_is_set(&out.refusal->cluster));
-    assert_int_equal(out.refusal->index, 0);
+    assert_int_equal(out.refusal->removal_index, 0);
     peer_msg_done(&out);
     buf_done(&b);
 }
@@ -518,7 +518,7 @@ static void test_encode_asserts_the_limits(void **arg)
     assert_true(sample_encode_fails(&forward)); /* no transaction */
     assert_false(sample_encode_fails(&refusal));
     r.code = -RD_EREMOVED;
-    r.index = 1ULL << 63;
+    r.removal_index = 1ULL << 63;
     assert_true(sample_encode_fails(&refusal));
     r.code = 0;
     assert_true(sample_encode_fails(&refusal));

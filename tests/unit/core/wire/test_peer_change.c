@@ -81,7 +81,7 @@ static void fill(void)
     change.seq = 1;
     change.kind = RAFTD__PEER__CHANGE_KIND__ADD;
     change.id = 5;
-    change.address = field_view(some_bytes, 5);
+    change.address = field_wrap_bytes(some_bytes, 5);
     raftd__peer__change_reply__init(&reply);
     reply.seq = 1;
     reply.step = RAFTD__PEER__CHANGE_STEP__DONE;
@@ -130,8 +130,8 @@ static void test_change_fields(void **arg)
     REFUSES("add without address", change.address.len = 0);
     ACCEPTS("address at its limit", change.address.len = RAFT_ADDRESS_SIZE - 1);
     REFUSES("address above its limit", change.address.len = RAFT_ADDRESS_SIZE);
-    REFUSES("address with NUL", change.address = field_view("a\0b", 3));
-    REFUSES("address in Latin-1", change.address = field_view("\xe9", 1));
+    REFUSES("address with NUL", change.address = field_wrap_bytes("a\0b", 3));
+    REFUSES("address in Latin-1", change.address = field_wrap_bytes("\xe9", 1));
     ACCEPTS("promote", be(RAFTD__PEER__CHANGE_KIND__PROMOTE, 5));
     ACCEPTS("demote", be(RAFTD__PEER__CHANGE_KIND__DEMOTE, 5));
     ACCEPTS("remove", be(RAFTD__PEER__CHANGE_KIND__REMOVE, 5));
@@ -173,9 +173,9 @@ static void test_change_reply_fields(void **arg)
             reply.code = RD_EUNREACHABLE);
     ACCEPTS("refused with an unknown number", reply.step = RAFTD__PEER__CHANGE_STEP__REFUSED;
             reply.code = 10000);
-    ACCEPTS("sentence at its limit", reply.why = field_view(some_bytes, PEER_WHY_SIZE - 1));
-    REFUSES("sentence above its limit", reply.why = field_view(some_bytes, PEER_WHY_SIZE));
-    REFUSES("sentence in Latin-1", reply.why = field_view("\xe9", 1));
+    ACCEPTS("sentence at its limit", reply.why = field_wrap_bytes(some_bytes, PEER_WHY_SIZE - 1));
+    REFUSES("sentence above its limit", reply.why = field_wrap_bytes(some_bytes, PEER_WHY_SIZE));
+    REFUSES("sentence in Latin-1", reply.why = field_wrap_bytes("\xe9", 1));
 }
 
 /* A newer raftd may send an unknown error number. Its sentence is kept. */

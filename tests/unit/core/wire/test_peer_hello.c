@@ -30,10 +30,10 @@ static struct peer_hello *small_hello(struct peer_hello *h)
     (void)snprintf(h->address, sizeof h->address, "h:1");
     (void)snprintf(h->version, sizeof h->version, "0.1.0");
     (void)snprintf(h->cluster_name, sizeof h->cluster_name, "c");
-    (void)snprintf(h->member_list, sizeof h->member_list, "1@h:1");
+    (void)snprintf(h->founder_list, sizeof h->founder_list, "1@h:1");
     h->bindings_count = 1;
-    h->bindings[0].id = 2;
-    memset(&h->bindings[0].store, 0x22, sizeof h->bindings[0].store);
+    h->store_bindings[0].id = 2;
+    memset(&h->store_bindings[0].store, 0x22, sizeof h->store_bindings[0].store);
     return h;
 }
 
@@ -44,9 +44,12 @@ static void test_golden_memory(void **arg)
 
     (void)arg;
     small_hello(&h);
-    h.name[0] = h.uri[0] = h.address[0] = h.version[0] = h.cluster_name[0] = h.member_list[0] = 0;
-    h.bindings[0].promises = (struct peer_promises){
-        .process = 0x1122334455667788, .term = 300, .index = 7, .log_term = 299, .voted = true};
+    h.name[0] = h.uri[0] = h.address[0] = h.version[0] = h.cluster_name[0] = h.founder_list[0] = 0;
+    h.store_bindings[0].promises = (struct peer_promises){.process_nonce = 0x1122334455667788,
+                                                          .term = 300,
+                                                          .acked_index = 7,
+                                                          .acked_log_term = 299,
+                                                          .voted_for_us = true};
     assert_golden(&(struct peer_msg){.type = PEER_HELLO, .hello = &h},
                   "68000000 01 00 6400"
                   "0a62"
@@ -111,7 +114,7 @@ static void largest_hello(struct peer_hello *h)
     fill_text(h->name, sizeof h->name);
     fill_text(h->uri, sizeof h->uri);
     fill_text(h->api_url, sizeof h->api_url);
-    h->trial = PEER_TRIAL_ANSWER;
+    h->connection_test = PEER_TRIAL_ANSWER;
     h->dialled = h->heartbeat_ms = h->users = h->applications = UINT32_MAX;
     h->state_max_bytes = UINT64_MAX;
     h->tls = (struct peer_tls){PEER_TLS_ON, PEER_TLS_EARLY,    1ULL << 41, 1ULL << 41,
@@ -119,7 +122,7 @@ static void largest_hello(struct peer_hello *h)
     fill_text(h->address, sizeof h->address);
     fill_text(h->version, sizeof h->version);
     fill_text(h->cluster_name, sizeof h->cluster_name);
-    fill_text(h->member_list, sizeof h->member_list);
+    fill_text(h->founder_list, sizeof h->founder_list);
     h->bindings_count = 0;
 }
 
@@ -140,31 +143,31 @@ static void test_largest_hellos_fit(void **arg)
 
     h.bindings_count = RAFT_MEMBERS_MAX; /* a member: its list does not fit, and does not count */
     for (uint32_t i = 0; i < h.bindings_count; i++) {
-        h.bindings[i].id = UINT32_MAX - i;
-        h.bindings[i].store = h.store;
-        h.bindings[i].promises = (struct peer_promises){.process = UINT64_MAX,
-                                                        .term = INT64_MAX,
-                                                        .index = INT64_MAX,
-                                                        .log_term = INT64_MAX,
-                                                        .voted = true};
+        h.store_bindings[i].id = UINT32_MAX - i;
+        h.store_bindings[i].store = h.store;
+        h.store_bindings[i].promises = (struct peer_promises){.process_nonce = UINT64_MAX,
+                                                              .term = INT64_MAX,
+                                                              .acked_index = INT64_MAX,
+                                                              .acked_log_term = INT64_MAX,
+                                                              .voted_for_us = true};
     }
-    h.found_count = PEER_FOUND_MAX;
-    for (uint32_t i = 0; i < h.found_count; i++) {
-        h.found[i].id = UINT32_MAX - i;
-        fill_text(h.found[i].address, sizeof h.found[i].address);
+    h.moved_count = PEER_FOUND_MAX;
+    for (uint32_t i = 0; i < h.moved_count; i++) {
+        h.moved_members[i].id = UINT32_MAX - i;
+        fill_text(h.moved_members[i].address, sizeof h.moved_members[i].address);
     }
     b.size = 0;
     peer_encode(&msg, &b);
     assert_true(b.size <= FRAME_HELLO_MAX);
     f = sample_frame(&b, 0);
     assert_int_equal(peer_decode(&f, &out), 0);
-    assert_string_equal(out.hello->member_list, "");
-    h.member_list[0] = h.api_url[0] = 0;
+    assert_string_equal(out.hello->founder_list, "");
+    h.founder_list[0] = h.api_url[0] = 0;
     h.state_max_bytes = h.heartbeat_ms = h.users = h.applications = 0;
     assert_peer_equal(&msg, &out);
     peer_msg_done(&out);
 
-    (void)snprintf(h.member_list, sizeof h.member_list, "1@h:1 2@h:2"); /* this one fits */
+    (void)snprintf(h.founder_list, sizeof h.founder_list, "1@h:1 2@h:2"); /* this one fits */
     assert_round_trip(&msg, &b);
 
     struct peer_hello longest = h; /* with these, too, the last of `found` does not fit */
@@ -174,16 +177,16 @@ static void test_largest_hellos_fit(void **arg)
     peer_encode(&(struct peer_msg){.type = PEER_HELLO, .hello = &longest}, &b);
     f = sample_frame(&b, 0);
     assert_int_equal(peer_decode(&f, &out), 0);
-    assert_true(out.hello->is_copy && out.hello->found_count == PEER_FOUND_MAX - 1);
+    assert_true(out.hello->is_copy && out.hello->moved_count == PEER_FOUND_MAX - 1);
     peer_msg_done(&out);
 
-    fill_text(h.member_list, sizeof h.member_list); /* the list is left out before the URL */
+    fill_text(h.founder_list, sizeof h.founder_list); /* the list is left out before the URL */
     fill_text(h.api_url, sizeof h.api_url);
-    b.size = h.found_count = 0;
+    b.size = h.moved_count = 0;
     peer_encode(&msg, &b);
     f = sample_frame(&b, 0);
     assert_int_equal(peer_decode(&f, &out), 0);
-    h.member_list[0] = 0;
+    h.founder_list[0] = 0;
     assert_peer_equal(&msg, &out);
     peer_msg_done(&out);
     buf_done(&b);
@@ -199,22 +202,23 @@ static void test_names_that_do_not_fit_are_left_out(void **arg)
 
     (void)arg;
     largest_hello(&h);
-    h.member_list[0] = 0;
+    h.founder_list[0] = 0;
     h.bindings_count = RAFT_MEMBERS_MAX;
     for (uint32_t i = 0; i < h.bindings_count; i++) {
-        h.bindings[i] = (struct peer_binding){.id = UINT32_MAX - i,
-                                              .store = h.store,
-                                              .name = {.session = INT64_MAX - i, .incarnation = i},
-                                              .is_linked = i % 2};
-        fill_text(h.bindings[i].name.text, PEER_NAME_SIZE);
+        h.store_bindings[i] =
+            (struct peer_store_binding){.id = UINT32_MAX - i,
+                                        .store = h.store,
+                                        .name = {.member_session = INT64_MAX - i, .incarnation = i},
+                                        .is_linked = i % 2};
+        fill_text(h.store_bindings[i].name.text, PEER_NAME_SIZE);
     }
     peer_encode(&msg, &b);
     assert_in_range(b.size, FRAME_HELLO_MAX - 100, FRAME_HELLO_MAX);
     struct frame f = sample_frame(&b, 0);
     assert_int_equal(peer_decode(&f, &out), 0);
     for (uint32_t i = 0; i < h.bindings_count; i++) {
-        if (h.bindings[i].is_linked && !out.hello->bindings[i].name.text[0]) {
-            h.bindings[i].name = (struct peer_name){0};
+        if (h.store_bindings[i].is_linked && !out.hello->store_bindings[i].name.text[0]) {
+            h.store_bindings[i].name = (struct peer_name){0};
             omitted++;
         }
     }
@@ -235,7 +239,7 @@ static void test_hello_above_its_limit(void **arg)
     peer_encode(&(struct peer_msg){.type = PEER_HELLO, .hello = small_hello(&h)}, &b);
     struct frame f = sample_unsummed(&b);
     for (int more = 0; more < 2; more++) {
-        size_t size = FRAME_HELLO_MAX - f.total - 4 + (size_t)more;
+        size_t size = FRAME_HELLO_MAX - f.total_size - 4 + (size_t)more;
         padded.size = 0;
         buf_put(&padded, f.header, f.header_size);
         buf_put(&padded, (const uint8_t[]){0xfa, 0x3f}, 2); /* an unknown field */
@@ -245,7 +249,7 @@ static void test_hello_above_its_limit(void **arg)
         memset(padded.data + padded.size, 'x', size);
         padded.size += size;
         struct frame g = sample_wrap(&wrapped, padded.data, padded.size, NULL, 0);
-        assert_int_equal(g.total, FRAME_HELLO_MAX + more);
+        assert_int_equal(g.total_size, FRAME_HELLO_MAX + more);
         int err = peer_decode(&g, &out);
         assert_int_equal(err, more ? -RD_EPROTOCOL : 0);
         if (err == 0) {
@@ -291,18 +295,18 @@ static void fill(void)
     memset(some_bytes, 'x', sizeof some_bytes);
     payload_size = 0;
     raftd__peer__hello__init(&hello);
-    hello.cluster = hello.store = field_view(some_bytes, 16);
+    hello.cluster = hello.store = field_wrap_bytes(some_bytes, 16);
     hello.id = 1;
     hello.process = 5;
     hello.protocol_min = hello.protocol_max = 1;
-    hello.name = hello.uri = hello.api_url = hello.address = field_view(some_bytes, 5);
-    hello.version = hello.cluster_name = hello.member_list = field_view(some_bytes, 5);
+    hello.name = hello.uri = hello.api_url = hello.address = field_wrap_bytes(some_bytes, 5);
+    hello.version = hello.cluster_name = hello.member_list = field_wrap_bytes(some_bytes, 5);
     hello.n_bindings = 2;
     hello.bindings = binding_pointers;
     for (uint32_t i = 0; i <= RAFT_MEMBERS_MAX; i++) {
         raftd__peer__binding__init(&bindings[i]);
         bindings[i].id = i + 1;
-        bindings[i].store = field_view(some_bytes, 16);
+        bindings[i].store = field_wrap_bytes(some_bytes, 16);
         binding_pointers[i] = &bindings[i];
     }
     hello.n_found = 2;
@@ -310,7 +314,7 @@ static void fill(void)
     for (uint32_t i = 0; i <= PEER_FOUND_MAX; i++) {
         raftd__peer__found__init(&found[i]);
         found[i].id = i + 1;
-        found[i].address = field_view(some_bytes, 5);
+        found[i].address = field_wrap_bytes(some_bytes, 5);
         found_pointers[i] = &found[i];
     }
 }
@@ -352,9 +356,9 @@ static void test_numbers_and_ids(void **arg)
 static void test_text(void **arg)
 {
     (void)arg;
-    REFUSES("NUL in text", hello.name = field_view("a\0b", 3));
-    REFUSES("Latin-1", hello.uri = field_view("\xe9", 1));
-    REFUSES("surrogate", hello.version = field_view("\xed\xa0\x80", 3));
+    REFUSES("NUL in text", hello.name = field_wrap_bytes("a\0b", 3));
+    REFUSES("Latin-1", hello.uri = field_wrap_bytes("\xe9", 1));
+    REFUSES("surrogate", hello.version = field_wrap_bytes("\xed\xa0\x80", 3));
     LIMIT(name, PEER_NAME_SIZE);
     LIMIT(uri, PEER_URI_SIZE);
     LIMIT(api_url, PEER_URL_SIZE);
@@ -377,9 +381,9 @@ static void test_bindings_and_found(void **arg)
     REFUSES("remembered index 2^63", bindings[1].seen_index = 1ULL << 63);
     REFUSES("remembered log above its term", bindings[1].seen_log_term = 1);
     ACCEPTS("any remembered process", bindings[1].seen_process = UINT64_MAX);
-    ACCEPTS("name of 64", bindings[1].name = field_view(some_bytes, 64));
-    REFUSES("name of 65", bindings[1].name = field_view(some_bytes, 65));
-    REFUSES("NUL in a name", bindings[1].name = field_view("a\0b", 3));
+    ACCEPTS("name of 64", bindings[1].name = field_wrap_bytes(some_bytes, 64));
+    REFUSES("name of 65", bindings[1].name = field_wrap_bytes(some_bytes, 65));
+    REFUSES("NUL in a name", bindings[1].name = field_wrap_bytes("a\0b", 3));
     REFUSES("name of session 2^63", bindings[1].name_session = 1ULL << 63);
     REFUSES("name of incarnation 2^63", bindings[1].name_incarnation = 1ULL << 63);
     ACCEPTS("3 found", hello.n_found = 3);

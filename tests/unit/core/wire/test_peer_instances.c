@@ -44,7 +44,7 @@ static uint32_t kept(size_t count, uint32_t kind, uint32_t number, char letter, 
     struct blob *row = peer_instances_decode(&m);
     const uint32_t found = instance_list_count(row);
     assert_non_null(row);
-    assert_true(!found || instance_list_entry(row, 0)->status.cause == HANDOVER_REASON_STOPPED);
+    assert_true(!found || instance_list_entry(row, 0)->status.end_cause == HANDOVER_REASON_STOPPED);
     blob_unref(row);
     return found;
 }
@@ -74,8 +74,9 @@ static struct blob *row_of(uint32_t count, size_t name_size)
     for (uint32_t i = 0; i < count; i++) {
         row[i] = (struct application_entry){
             .key = {.kind = name_size ? KIND_NAMED : i / APPLICATION_NUMBERS_MAX,
-                    .number = name_size ? 0 : i % APPLICATION_NUMBERS_MAX},
-            .status = {0, APPLICATION_NEVER, APPLICATION_NEVER, .failed_ms = APPLICATION_NEVER}};
+                    .unnamed_index = name_size ? 0 : i % APPLICATION_NUMBERS_MAX},
+            .status = {0, APPLICATION_NEVER, APPLICATION_NEVER,
+                       .failed_ms_ago = APPLICATION_NEVER}};
         memset(row[i].key.name, 'a', name_size);
     }
     return blob_copy(row, count * sizeof *row);
@@ -97,9 +98,9 @@ static struct peer_msg report_with(struct blob *row)
 static void enlarge(struct peer_progress *p, uint32_t at)
 {
     p->members[at].id = UINT32_MAX - at;
-    p->members[at].match = p->members[at].contact_ms = p->members[at].silent_ms = INT64_MAX;
-    p->members[at].links =
-        (struct peer_links){.is_reported = true, .membership = INT64_MAX, .count = PEER_LINKS_MAX};
+    p->members[at].match = p->members[at].last_reply_ms_ago = p->members[at].silent_ms = INT64_MAX;
+    p->members[at].links = (struct peer_missing_links){
+        .is_reported = true, .membership_index = INT64_MAX, .count = PEER_LINKS_MAX};
     memset(p->members[at].links.ids, 0xff, sizeof p->members[at].links.ids);
     p->members[at].host = (struct peer_host){true, true, true, {~0U, ~0U, ~0U}, ~0U, ~0U, ~0U};
     p->members[at].verdict = (struct peer_verdict){VOTER_BETTER, ~0U, ~0U};
@@ -143,7 +144,7 @@ static void test_facts_take_only_the_room_that_the_rows_leave(void **arg)
     (void)arg;
     for (uint32_t i = 0; i < APPLICATION_NAMES_MAX; i++) {
         entries[i].facts.cause.code = CAUSE_CHECK_EXIT;
-        memset(entries[i].facts.cause.output, 'x', CAUSE_OUTPUT_SIZE - 1);
+        memset(entries[i].facts.cause.last_output_line, 'x', CAUSE_OUTPUT_SIZE - 1);
     }
     for (uint32_t i = 0; i < RAFT_MEMBERS_MAX; i++) {
         enlarge(msg.progress, i);

@@ -14,7 +14,7 @@ static void test_golden_leases(void **arg)
     struct peer_leases *l = msg.leases;
 
     (void)arg;
-    *l = (struct peer_leases){.process = 0x8807060504030201, .count = 1};
+    *l = (struct peer_leases){.requester_process = 0x8807060504030201, .count = 1};
     l->items[0] = (struct peer_lease){.seq = 500, .id = 7, .renews = true};
     assert_golden(&msg, "30000000 01 00 0b00 5a09 09 0102030405060788"
                         "f401000000000000 0700000000000000 0000000000000000 0000000000000000 01");
@@ -22,7 +22,8 @@ static void test_golden_leases(void **arg)
     l->count = 2;
     l->items[0].ttl_s = 2;
     l->items[0].remaining_ms = 2000;
-    l->items[1] = (struct peer_lease){.seq = 501, .id = INT64_MAX, .is_ending = true, .ttl_s = 9};
+    l->items[1] =
+        (struct peer_lease){.seq = 501, .id = INT64_MAX, .is_being_revoked = true, .ttl_s = 9};
     assert_golden(&msg, "53000000 01 00 0d00 5a0b 09 0102030405060788 1001"
                         "f401000000000000 0700000000000000 0200000000000000 d007000000000000 01"
                         "f501000000000000 ffffffffffffff7f 0900000000000000 0000000000000000 02");
@@ -62,7 +63,7 @@ static int decode(void)
     int code = peer_decode(&f, &out);
     if (code == 0) {
         assert_int_equal(out.leases->count, count);
-        assert_false(out.leases->items[0].renews || out.leases->items[0].is_ending);
+        assert_false(out.leases->items[0].renews || out.leases->items[0].is_being_revoked);
         peer_msg_done(&out);
     }
     buf_done(&items);

@@ -338,7 +338,7 @@ static void test_fields_of_every_message(void **arg)
     REFUSES("a vote with entries", raft.type = TYPE(VOTE));
     REFUSES("from 0", raft.from = 0);
     REFUSES("to 0", raft.to = 0);
-    REFUSES("cluster of 5 bytes", raft.cluster = field_view("short", 5));
+    REFUSES("cluster of 5 bytes", raft.cluster = field_wrap_bytes("short", 5));
     REFUSES("term 2^63", raft.term = OVER);
     REFUSES("seq 2^63", raft.seq = OVER);
     REFUSES("stamp 2^63", raft.stamp = OVER);

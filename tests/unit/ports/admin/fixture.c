@@ -87,9 +87,12 @@ int fixture_setup(void **state)
     (void)snprintf(f->directory, sizeof f->directory, "/tmp/raftd-admin-XXXXXX");
     assert_non_null(mkdtemp(f->directory));
     (void)snprintf(f->path, sizeof f->path, "%s/raftd.sock", f->directory);
-    f->ops = (struct admin_ops){.server = f, .tables = tables, .holds = holds, .cancel = cancel};
-    const struct admin_config config = {
-        .socket_path = f->path, .mode = 0600, .sidecars_max = SIDECARS_MAX, .descriptors = 65536};
+    f->ops = (struct admin_ops){
+        .server = f, .command_tables = tables, .client_has_claim = holds, .cancel_call = cancel};
+    const struct admin_config config = {.socket_path = f->path,
+                                        .socket_mode = 0600,
+                                        .sidecars_max = SIDECARS_MAX,
+                                        .open_files_limit = 65536};
     assert_int_equal(admin_open(f->base, &config, &f->ops, &f->admin), 0);
     *state = f;
     return 0;
@@ -115,7 +118,7 @@ uint32_t fixture_stalled(const struct fixture *f)
     const struct admin_conn *c;
     uint32_t count = 0;
 
-    LIST_FOREACH (c, &f->admin->stalled, stalled_link) {
+    LIST_FOREACH (c, &f->admin->not_reading_conns, not_reading_link) {
         count++;
     }
     return count;
@@ -126,7 +129,7 @@ void fixture_turn(struct fixture *f)
     assert_true(event_base_loop(f->base, EVLOOP_ONCE | EVLOOP_NONBLOCK) >= 0);
     admin_take_requests(f->admin);
     admin_flush(f->admin);
-    admin_reap(f->admin);
+    admin_free_closed_conns(f->admin);
 }
 
 void fixture_wait_number(struct fixture *f, const uint32_t *number, uint32_t wanted)
@@ -175,7 +178,7 @@ struct client client_open_stranger(struct fixture *f, uid_t uid)
 {
     bool is_root = geteuid() == 0;
 
-    f->admin->policy = (struct credentials_policy){.daemon_uid = geteuid() + 1};
+    f->admin->privilege_policy = (struct credentials_policy){.daemon_uid = geteuid() + 1};
     if (is_root) {
         assert_int_equal(chmod(f->directory, 0755), 0);
         assert_int_equal(chmod(f->path, 0666), 0);
@@ -207,7 +210,7 @@ void client_send(struct fixture *f, struct client *c)
     while (c->out.size) {
         ssize_t n = send(c->fd, c->out.data, c->out.size, MSG_NOSIGNAL);
         if (n > 0) {
-            buf_drop(&c->out, (size_t)n);
+            buf_drop_front(&c->out, (size_t)n);
         } else if (errno != EAGAIN) {
             c->out.size = 0; /* the daemon hung up: what it said is still to be read */
         }
@@ -257,7 +260,7 @@ struct admin_reply client_reply(struct fixture *f, struct client *c)
         assert_true(found >= 0);
         if (found) {
             assert_int_equal(admin_reply_decode(&frame, &reply), 0);
-            buf_drop(&c->in, frame.total);
+            buf_drop_front(&c->in, frame.total_size);
             return reply;
         }
         assert_true(mono_now_ms() < end);

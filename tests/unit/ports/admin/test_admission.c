@@ -93,7 +93,7 @@ static void test_unread_replies_of_users_without_rights_are_bounded(void **state
         client_close(&clients[i]);
     }
     fixture_wait_number(f, &f->admin->conns_count, 0);
-    assert_int_equal(f->admin->unread_bytes, 0);
+    assert_int_equal(f->admin->unread_reply_bytes, 0);
     mem_free(json);
 }
 

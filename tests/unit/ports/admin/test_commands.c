@@ -59,7 +59,7 @@ static void progress_comes_before_the_answer(void **state)
         assert_true(admin_answer_more(f->asked[0].call, told[i], strlen(told[i])));
         struct admin_reply reply = client_reply(f, &c);
         assert_int_equal(reply.id, 7);
-        assert_true(reply.more);
+        assert_true(reply.has_more_replies);
         assert_int_equal(reply.json->size, strlen(told[i]));
         assert_memory_equal(reply.json->data, told[i], reply.json->size);
         admin_reply_done(&reply);
@@ -67,7 +67,7 @@ static void progress_comes_before_the_answer(void **state)
     fixture_answer(f, 0, -RD_EUNREACHABLE, "node 5 at [fd00::5]:7400 does not answer", NULL, 0);
     struct admin_reply last = client_reply(f, &c);
     assert_int_equal(last.code, -RD_EUNREACHABLE);
-    assert_false(last.more);
+    assert_false(last.has_more_replies);
     admin_reply_done(&last);
     client_close(&c);
 }
@@ -159,15 +159,16 @@ static void refusals_do_not_flood_the_log(void **state)
     struct client c = client_open_stranger(f, 4242);
     mono_ms begun = mono_now_ms();
 
-    f->admin->log.since = begun;
+    f->admin->log_rate_limit.log_window_start = begun;
     for (uint32_t i = 0; i < ASKED; i++) {
         client_ask(f, &c, i, "reload");
         client_expect(f, &c, i, -RD_EPERMISSION, NULL, 0);
     }
     /* One window of lines for each second that this took, the rest only counted. */
     uint64_t windows = (mono_now_ms() - begun) / 1000 + 1;
-    assert_true(f->admin->log.lines <= ADMIN_LOG_LINES_MAX);
-    assert_true(windows > 1 || f->admin->log.dropped == ASKED - ADMIN_LOG_LINES_MAX);
+    assert_true(f->admin->log_rate_limit.lines_logged <= ADMIN_LOG_LINES_MAX);
+    assert_true(windows > 1 ||
+                f->admin->log_rate_limit.lines_suppressed == ASKED - ADMIN_LOG_LINES_MAX);
     client_close(&c);
 }
 

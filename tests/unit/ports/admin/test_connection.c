@@ -64,8 +64,8 @@ static void test_answer_carries_leader_message_and_json(void **state)
     admin_answer(f->asked[0].call, -RD_ENOT_LEADER, 3, "ask node 3", NULL, 0);
     f->asked[0].call = NULL;
     struct admin_reply reply = client_reply(f, &c);
-    assert_int_equal(reply.leader, 3);
-    assert_false(reply.more);
+    assert_int_equal(reply.leader_id, 3);
+    assert_false(reply.has_more_replies);
     assert_memory_equal(reply.message->data, "ask node 3", 10);
     assert_null(reply.json);
     admin_reply_done(&reply);
@@ -83,7 +83,7 @@ static void test_watch_goes_on_until_the_client_leaves(void **state)
         assert_true(admin_answer_more(f->asked[0].call, "{\"n\":1}", 7));
         struct admin_reply reply = client_reply(f, &c);
         assert_int_equal(reply.id, 4);
-        assert_true(reply.more);
+        assert_true(reply.has_more_replies);
         assert_memory_equal(reply.json->data, "{\"n\":1}", 7);
         admin_reply_done(&reply);
     }
@@ -575,7 +575,7 @@ static void break_with_a_full_socket(struct fixture *f, struct client *c)
     fixture_turn(f);
     client_send_bytes(f, c, "GET / HTTP/1.1\r\n\r\n", 18);
     mono_ms end = mono_now_ms() + 5000;
-    while (!LIST_FIRST(&f->admin->conns)->ending) {
+    while (!LIST_FIRST(&f->admin->conns)->is_closing) {
         assert_true(mono_now_ms() < end);
         fixture_turn(f);
     }
@@ -592,8 +592,8 @@ static void test_who_does_not_read_why_is_not_waited_for(void **state)
     assert_int_equal(setsockopt(conn->fd, SOL_SOCKET, SO_SNDBUF, &small, sizeof small), 0);
     break_with_a_full_socket(f, &c);
     mono_ms now = mono_now_ms();
-    assert_true(conn->blocked);
-    assert_in_range(conn->ends_at, now + 1, now + ADMIN_ENDING_MS);
+    assert_true(conn->is_socket_full);
+    assert_in_range(conn->close_deadline, now + 1, now + ADMIN_ENDING_MS);
     struct timeval at;
     assert_true(event_pending(conn->write_event, EV_TIMEOUT, &at));
     fixture_wait_number(f, &f->admin->conns_count, 0); /* within five seconds */
@@ -611,7 +611,7 @@ static void test_who_reads_late_still_learns_why(void **state)
     struct admin_conn *conn = LIST_FIRST(&f->admin->conns);
     assert_int_equal(setsockopt(conn->fd, SOL_SOCKET, SO_SNDBUF, &small, sizeof small), 0);
     break_with_a_full_socket(f, &c);
-    assert_true(conn->blocked);
+    assert_true(conn->is_socket_full);
     client_expect(f, &c, 1, 0, NULL, 0);
     struct admin_reply reply = client_reply(f, &c);
     assert_int_equal(reply.id, 0);
@@ -634,7 +634,7 @@ static void test_the_end_of_an_ending_is_fixed(void **state)
     struct admin_conn *conn = LIST_FIRST(&f->admin->conns);
     assert_int_equal(setsockopt(conn->fd, SOL_SOCKET, SO_SNDBUF, &small, sizeof small), 0);
     break_with_a_full_socket(f, &c);
-    conn->ends_at = mono_now_ms(); /* it is over */
+    conn->close_deadline = mono_now_ms(); /* it is over */
     assert_true(recv(c.fd, sip, sizeof sip, 0) > 0);
     fixture_wait_number(f, &f->admin->conns_count, 0);
     client_close(&c);

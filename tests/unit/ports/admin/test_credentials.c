@@ -10,7 +10,7 @@
 #include "ports/admin/credentials.h"
 
 static const struct credentials_policy with_group = {
-    .daemon_uid = 500, .group_set = true, .group = 77};
+    .daemon_uid = 500, .has_admin_group = true, .admin_gid = 77};
 static const struct credentials_policy without_group = {.daemon_uid = 500};
 
 static void test_everybody_may_ask(void **state)

@@ -19,7 +19,7 @@
 
 static int try_open(struct fixture *f, const char *path, struct admin **out)
 {
-    const struct admin_config config = {.socket_path = path, .mode = 0640};
+    const struct admin_config config = {.socket_path = path, .socket_mode = 0640};
 
     return admin_open(f->base, &config, &f->ops, out);
 }
@@ -136,7 +136,7 @@ static void crowd_open(struct fixture *f, struct client clients[CROWD])
     for (uint32_t i = 0; i < CROWD; i++) {
         clients[i] = client_open(f);
     }
-    assert_int_equal(f->admin->conns_ever, 0); /* all of them wait */
+    assert_int_equal(f->admin->last_client_id, 0); /* all of them wait */
 }
 
 static void crowd_close(struct client clients[CROWD])
@@ -146,7 +146,8 @@ static void crowd_close(struct client clients[CROWD])
     }
 }
 
-/* A client that connects all the time does not block the loop: the rest is accepted in the next turn. */
+/* A client that connects all the time does not block the loop: the rest is accepted in the next
+ * turn. */
 static void test_a_turn_accepts_so_many(void **state)
 {
     struct fixture *f = *state;
@@ -154,9 +155,9 @@ static void test_a_turn_accepts_so_many(void **state)
 
     crowd_open(f, clients);
     fixture_turn(f);
-    assert_int_equal(f->admin->conns_ever, LISTENER_ACCEPTS_MAX);
+    assert_int_equal(f->admin->last_client_id, LISTENER_ACCEPTS_MAX);
     fixture_turn(f);
-    assert_int_equal(f->admin->conns_ever, CROWD);
+    assert_int_equal(f->admin->last_client_id, CROWD);
     crowd_close(clients);
 }
 
@@ -173,16 +174,16 @@ static void test_a_rest_is_not_ended_by_a_turn(void **state)
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &none), 0);
     fixture_turn(f);
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &old), 0);
-    assert_true(evtimer_pending(&f->admin->listener->rest, NULL));
-    for (int i = 0; i < 20 && evtimer_pending(&f->admin->listener->rest, NULL); i++) {
-        assert_int_equal(f->admin->conns_ever, 0);
+    assert_true(evtimer_pending(&f->admin->listener->fd_shortage_timer, NULL));
+    for (int i = 0; i < 20 && evtimer_pending(&f->admin->listener->fd_shortage_timer, NULL); i++) {
+        assert_int_equal(f->admin->last_client_id, 0);
         fixture_turn(f);
     }
     mono_ms end = mono_now_ms() + 5000;
-    while (f->admin->conns_ever < CROWD && mono_now_ms() < end) {
+    while (f->admin->last_client_id < CROWD && mono_now_ms() < end) {
         fixture_turn(f);
     }
-    assert_int_equal(f->admin->conns_ever, CROWD);
+    assert_int_equal(f->admin->last_client_id, CROWD);
     crowd_close(clients);
 }
 

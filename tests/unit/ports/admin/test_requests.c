@@ -49,10 +49,10 @@ static uint32_t replies(struct client *c)
     } while (n > 0);
     while (at < c->in.size &&
            frame_parse(c->in.data + at, c->in.size - at, FRAME_ADMIN_REPLY_MAX, &frame, NULL) > 0) {
-        at += frame.total;
+        at += frame.total_size;
         count++;
     }
-    buf_drop(&c->in, at);
+    buf_drop_front(&c->in, at);
     return count;
 }
 
@@ -112,7 +112,7 @@ static uint32_t taken_from(const struct fixture *f, uint64_t number)
     uint32_t count = 0;
 
     for (uint32_t i = 0; i < f->asked_count; i++) {
-        count += f->asked[i].call && admin_call_client(f->asked[i].call) == number;
+        count += f->asked[i].call && admin_call_client_id(f->asked[i].call) == number;
     }
     return count;
 }

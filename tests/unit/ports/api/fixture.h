@@ -18,14 +18,14 @@
 #define TYPE(name) (&etcd__##name##__descriptor)
 
 static inline int read_json(const char *text, const ProtobufCMessageDescriptor *type,
-                            struct messages *out, struct buf *why)
+                            struct parsed_messages *out, struct buf *why)
 {
     struct buf json = BUF_INIT;
 
     for (; *text; text++) {
         buf_put_u8(&json, (uint8_t)(*text == '\'' ? '"' : *text));
     }
-    *out = (struct messages){0};
+    *out = (struct parsed_messages){0};
     int code = transcode_from_json(cursor_over(json.data, json.size), type, 2, out, why);
     buf_done(&json);
     return code;

@@ -132,13 +132,13 @@ static void receive(void)
         uint32_t id = be32toh(cursor_u32(&c));
         const uint8_t *body = cursor_bytes(&c, head >> 8U);
 
-        if (c.bad) {
+        if (c.has_overrun) {
             break;
         }
         note_frame((uint8_t)head, flags, id, cursor_over(body, head >> 8U));
         all = c;
     }
-    buf_drop(&peer.in, peer.in.size - all.left);
+    buf_drop_front(&peer.in, peer.in.size - all.left);
     if (size == 0 && !peer.is_closed) {
         peer.is_closed = true;
         buf_put_str(&peer.log, "closed; ");
@@ -150,7 +150,7 @@ void frames_run(mono_ms duration)
     for (; duration > 0; duration--) {
         ssize_t sent = peer.out.size ? send(peer.fd, peer.out.data, peer.out.size, 0) : 0;
 
-        buf_drop(&peer.out, sent > 0 ? (size_t)sent : 0);
+        buf_drop_front(&peer.out, sent > 0 ? (size_t)sent : 0);
         desk_run(1);
         receive();
     }
@@ -163,7 +163,7 @@ void frames_expect(const char *text)
     }
     assert_string_equal(strncmp(buf_str(&peer.log), text, strlen(text)) ? buf_str(&peer.log) : text,
                         text);
-    buf_drop(&peer.log, strlen(text));
+    buf_drop_front(&peer.log, strlen(text));
 }
 
 void frames_expect_silence(mono_ms duration)

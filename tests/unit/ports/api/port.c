@@ -54,11 +54,11 @@ void port_open(void **state, uint32_t voters, raft_id id)
     desk_open_engine(state, voters, id);
     base = event_base_new();
     owners = owners_open(NULL);
-    const struct api_config config = {.listen = {.fds_count = 1, .fds = {bound_socket()}},
-                                      .owners = owners,
-                                      .probes = {NULL, put_ready, put_metrics},
+    const struct api_config config = {.listen = {.fds_count = 1, .inherited_fds = {bound_socket()}},
+                                      .lease_owners = owners,
+                                      .health_callbacks = {NULL, put_ready, put_metrics},
                                       .streams_max = DESK_HELD_MAX,
-                                      .descriptors = 65536};
+                                      .open_files_limit = 65536};
     assert_int_equal(api_open(base, &desk.calls, &config, &port), 0);
     desk.take = take;
     desk.turn = turn;

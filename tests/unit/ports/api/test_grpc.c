@@ -45,10 +45,11 @@ static void put_prefix(uint8_t compressed, size_t size)
 
 static void put_request(const char *path, const char *json)
 {
-    struct messages in = {0};
+    struct parsed_messages in = {0};
     struct buf why = BUF_INIT;
 
-    assert_int_equal(read_json(json, etcd_find_rpc(path, strlen(path))->request, &in, &why), 0);
+    assert_int_equal(
+        read_json(json, etcd_find_grpc_method(path, strlen(path))->request_type, &in, &why), 0);
     size_t size = protobuf_c_message_get_packed_size(in.items[0]);
     put_prefix(0, size);
     buf_reserve(&bytes, size);
@@ -90,13 +91,13 @@ static const char *take_message(uint32_t id, const ProtobufCMessageDescriptor *t
 
     assert_int_equal(cursor_u8(&c), 0);
     size_t size = be32toh(cursor_u32(&c));
-    assert_true(!c.bad && size <= c.left);
+    assert_true(!c.has_overrun && size <= c.left);
     ProtobufCMessage *message = protobuf_c_message_unpack(type, NULL, size, c.data);
     assert_non_null(message);
     text.size = 0;
     transcode_out(message, &text);
     protobuf_c_message_free_unpacked(message, NULL);
-    buf_drop(&peer.data[id], 5 + size);
+    buf_drop_front(&peer.data[id], 5 + size);
     return buf_str(&text);
 }
 
@@ -395,7 +396,7 @@ static uint32_t open_calls(mono_ms begun_since)
     uint32_t count = 0;
 
     for (uint32_t i = 0; i < desk.calls.slots_count; i++) {
-        count += desk.calls.slots[i].call && desk.calls.slots[i].call->began >= begun_since;
+        count += desk.calls.slots[i].call && desk.calls.slots[i].call->started_at >= begun_since;
     }
     return count;
 }

@@ -12,8 +12,8 @@ static enum etcd_failure decode(const void *data, size_t size,
     bool is_read = grpc_decode(data, size, type, &pool, &error);
 
     pool_done(&pool);
-    assert_int_equal(is_read, error.detail == ETCD_OK);
-    return (enum etcd_failure)error.detail;
+    assert_int_equal(is_read, error.protocol_error_code == ETCD_OK);
+    return (enum etcd_failure)error.protocol_error_code;
 }
 
 #define DECODE(text, type) decode(text, sizeof(text) - 1, TYPE(type))
@@ -77,7 +77,7 @@ static size_t random_size(void)
 /* NOLINTNEXTLINE(misc-no-recursion) */
 static void *random_message(const ProtobufCMessageDescriptor *type, unsigned depth)
 {
-    uint8_t *m = etcd_new(&pool, type);
+    uint8_t *m = etcd_new_protobuf(&pool, type);
 
     for (const ProtobufCFieldDescriptor *f = type->fields; f < type->fields + type->n_fields; f++) {
         void *member = m + f->offset, *quantifier = m + f->quantifier_offset;
@@ -89,7 +89,7 @@ static void *random_message(const ProtobufCMessageDescriptor *type, unsigned dep
             *(uint32_t *)quantifier = f->id;
         }
         if (f->type == PROTOBUF_C_TYPE_MESSAGE && f->label == PROTOBUF_C_LABEL_REPEATED) {
-            void **items = *(void ***)member = pool_list(&pool, 3);
+            void **items = *(void ***)member = pool_pointer_array(&pool, 3);
 
             for (size_t *count = quantifier; *count < 1 + prng_range(&rng, 0, 3); ++*count) {
                 items[*count] = random_message(f->descriptor, depth - 1);
@@ -118,7 +118,7 @@ static struct buf packed(const ProtobufCMessage *message)
 static void pieces_make_the_same_message(void **state)
 {
     const ProtobufCMessageDescriptor *types[] = {TYPE(txn_response), TYPE(watch_response)};
-    struct heap heap = {0};
+    struct small_block_cache heap = {0};
 
     (void)state;
     prng_seed(&rng, 27);
@@ -130,8 +130,8 @@ static void pieces_make_the_same_message(void **state)
         struct buf whole = packed(message), read = BUF_INIT;
         struct grpc_outgoing *p = grpc_outgoing_new(&heap, message, (uint32_t)whole.size, &pool);
 
-        assert_true(p->memory < 3 * (size_t)GRPC_PIECE_MAX);
-        while (p->left > 0) {
+        assert_true(p->memory_bytes < 3 * (size_t)GRPC_PIECE_MAX);
+        while (p->unsent_bytes > 0) {
             buf_reserve(&read, sizeof noise);
             read.size += grpc_outgoing_read(p, read.data + read.size, random_size());
         }

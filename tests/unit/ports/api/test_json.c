@@ -6,7 +6,7 @@ static void check(const ProtobufCMessageDescriptor *type, const char *text, int 
                   const char *expected)
 {
     struct buf out = BUF_INIT;
-    struct messages in;
+    struct parsed_messages in;
 
     assert_int_equal(read_json(text, type, &in, &out), code);
     for (uint32_t i = 0; code == 0 && i < in.count; i++) {
@@ -125,13 +125,13 @@ static void pieces_add_up_to_the_whole(void **state)
 {
     struct buf text = BUF_INIT, whole = BUF_INIT, joined = BUF_INIT, piece = BUF_INIT;
     struct transcoder t;
-    struct messages in;
+    struct parsed_messages in;
 
     (void)state;
     repeated(&text, "{'success':[{},{'request_put':{'value':'<YWJj>YQ==','lease':7}}]}", 20000);
     assert_int_equal(read_json(buf_str(&text), TYPE(txn_request), &in, &whole), 0);
     transcode_out(in.items[0], &whole);
-    assert_int_equal(transcode_size(in.items[0]), whole.size);
+    assert_int_equal(transcode_json_size(in.items[0]), whole.size);
     transcoder_begin(&t, in.items[0]);
     for (bool is_done = false; !is_done; buf_done(&piece)) {
         is_done = transcoder_write(&t, &piece, 1);

@@ -104,19 +104,21 @@ static void credentials_identify_a_user(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         user = NULL;
-        assert_int_equal(users_identify(users, cases[i].header, &cluster, &user), cases[i].failure);
+        assert_int_equal(users_authenticate(users, cases[i].header, &cluster, &user),
+                         cases[i].failure);
         assert_string_equal(user ? user->name : "", cases[i].failure ? "" : "ann");
     }
-    assert_int_equal(users_identify(users, "ann:" MAC, &(struct uuid){{2}}, &user), ETCD_BAD_TOKEN);
+    assert_int_equal(users_authenticate(users, "ann:" MAC, &(struct uuid){{2}}, &user),
+                     ETCD_BAD_TOKEN);
     assert_null(users_log_in(users, "ann", "s:2"));
     assert_null(users_log_in(users, "an", "s:1"));
     users_free(users);
 }
 
 #define MAY_USE(own, key, end)                                                                     \
-    user_may_use(&(struct user){.prefix = own},                                                    \
-                 &(struct span){(const uint8_t *)(key), (const uint8_t *)(end), sizeof(key) - 1,   \
-                                sizeof(end) - 1})
+    user_may_use_keys(&(struct user){.key_prefix = own},                                           \
+                      &(struct key_span){(const uint8_t *)(key), (const uint8_t *)(end),           \
+                                         sizeof(key) - 1, sizeof(end) - 1})
 
 static void a_span_has_to_be_within_the_prefix(void **state)
 {

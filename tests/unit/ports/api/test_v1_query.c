@@ -49,13 +49,14 @@ static void values_reach_their_fields(void **state)
         0);
     assert_int_equal(r->key->size, 3);
     assert_memory_equal(r->key->data, "a\0b", 3);
-    assert_true(r->prefix && r->if_revision_set && r->after_set && v1.options.is_raw);
-    assert_false(r->fence_set || r->stale);
-    assert_int_equal(r->after, 10);
+    assert_true(r->is_prefix_watch && r->has_if_revision && r->has_start_after &&
+                v1.options.wants_raw_value);
+    assert_false(r->has_fence || r->allow_stale_read);
+    assert_int_equal(r->start_after, 10);
     assert_int_equal(r->ttl_ms, 120000);
-    assert_int_equal(v1.options.wait_ms, 5);
+    assert_int_equal(v1.options.lock_wait_ms, 5);
     assert_int_equal(v1_query_read("after=10", 1U << V1_AFTER_LEASE, &v1), 0);
-    assert_int_equal(r->after, 16);
+    assert_int_equal(r->start_after, 16);
     admin_request_done(&v1.request);
 }
 
@@ -63,8 +64,8 @@ static void expect(const char *query, unsigned allowed, int code, const char *wh
 {
     struct v1_query v1 = {0};
 
-    if (v1_query_read(query, allowed, &v1) != code || !strstr(v1.why, why)) {
-        fail_msg("%s: '%s'", query, v1.why);
+    if (v1_query_read(query, allowed, &v1) != code || !strstr(v1.error_text, why)) {
+        fail_msg("%s: '%s'", query, v1.error_text);
     }
     admin_request_done(&v1.request);
 }

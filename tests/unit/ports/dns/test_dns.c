@@ -52,7 +52,7 @@ static void ask(void *server, struct dns_query *query)
 
 static void set_value(const char *value)
 {
-    room.holder.value = cursor_over(value, strlen(value));
+    room.holder.lock_value = cursor_over(value, strlen(value));
 }
 
 static int setup(void **hides_locks)
@@ -67,14 +67,18 @@ static int setup(void **hides_locks)
     assert_int_equal(bind(finder, any, size) || getsockname(finder, any, &size) || close(finder),
                      0);
     (void)snprintf(address, sizeof address, "127.0.0.1:%u", ntohs(place.sin_port));
-    const struct dns_config config = {
-        .listen_count = 1, .listen = {address}, .shows_locks = !*hides_locks, .on_query = ask};
+    const struct dns_config config = {.listen_count = 1,
+                                      .listen = {address},
+                                      .answers_lock_names = !*hides_locks,
+                                      .on_query = ask};
     room.base = event_base_new();
     assert_int_equal(dns_open(room.base, &config, &room.dns), 0);
     room.client = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     assert_int_equal(connect(room.client, any, size), 0);
-    room.holder = (struct dns_holder){
-        .finding = DNS_FOUND, .name = "n1", .address = "10.9.9.9:7400", .ip = ""};
+    room.holder = (struct dns_holder){.status = DNS_FOUND,
+                                      .member_name = "n1",
+                                      .member_address = "10.9.9.9:7400",
+                                      .member_ip = ""};
     set_value("10.0.0.1:8025");
     return 0;
 }
@@ -200,12 +204,12 @@ static void test_answers_without_a_record(void **state)
     assert_ends("\0\6" IN_TTL_0 "\0\34\5raftd\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0");
     assert_string_equal(query("m.lock.raftd", MX), NO_RECORD);
     assert_string_equal(query("m.lock.raftd", CNAME), NO_RECORD);
-    room.holder.finding = DNS_NO_HOLDER;
+    room.holder.status = DNS_NO_HOLDER;
     assert_string_equal(query("m.lock.raftd", A), NO_NAME);
-    room.holder.finding = DNS_ONLY_BELOW;
+    room.holder.status = DNS_ONLY_BELOW;
     assert_string_equal(query("m.lock.raftd", A), NO_RECORD);
     assert_string_equal(query("_a._tcp.m.lock.raftd", SRV), NO_NAME);
-    room.holder.finding = DNS_UNSURE;
+    room.holder.status = DNS_UNSURE;
     assert_string_equal(query("m.lock.raftd", A), FAILURE);
     room.asked = 0;
     assert_string_equal(query("raftd", SOA), FOUND);
@@ -233,12 +237,12 @@ static void test_a_value_is_sent_whole_or_not_at_all(void **state)
     static const uint8_t value[1 << 20];
 
     (void)state;
-    room.holder.value = cursor_over(value, FITS);
+    room.holder.lock_value = cursor_over(value, FITS);
     assert_string_equal(query("m.lock.raftd", TXT), FOUND);
     assert_int_equal(room.answer.size, DNS_PACKET_MAX);
-    room.holder.value.left++;
+    room.holder.lock_value.left++;
     assert_string_equal(query("m.lock.raftd", TXT), TRUNCATED);
-    room.holder.value.left = sizeof value;
+    room.holder.lock_value.left = sizeof value;
     assert_string_equal(query("m.lock.raftd", TXT), TRUNCATED);
     assert_string_equal(query("m.lock.raftd", A), FOUND);
 }

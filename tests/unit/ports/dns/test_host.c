@@ -12,9 +12,11 @@
 static const char *found(const char *value, const char *address, const char *ip, bool is_leader)
 {
     static char text[300];
-    const struct dns_holder holder = {
-        .value = cursor_over(value, strlen(value)), .name = "n1", .address = address, .ip = ip};
-    const struct dns_host host = dns_host_of(&holder, is_leader);
+    const struct dns_holder holder = {.lock_value = cursor_over(value, strlen(value)),
+                                      .member_name = "n1",
+                                      .member_address = address,
+                                      .member_ip = ip};
+    const struct dns_host host = dns_host_of_holder(&holder, is_leader);
 
     (void)snprintf(text, sizeof text, "%s %u %u", host.text, host.port, host.ip_size);
     return text;

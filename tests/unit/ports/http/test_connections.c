@@ -62,7 +62,7 @@ static void test_a_client_that_never_reads_its_answer(void **state)
     assert_int_equal(fixture_stats(f).connections, 1);
     fixture_pass(f, 4 * HTTP_SWEEP_MS);
     assert_int_equal(fixture_stats(f).connections, 0);
-    assert_int_equal(fixture_stats(f).cut_off, 1);
+    assert_int_equal(fixture_stats(f).slow_readers_dropped, 1);
     client_close(&c);
 }
 

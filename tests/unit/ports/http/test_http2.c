@@ -54,7 +54,7 @@ static int setup(void **state)
     struct fixture *f = *state;
 
     f->monitor->server->config.http2 = &handler;
-    f->monitor->server->config.http2_user = &echo;
+    f->monitor->server->config.http2_arg = &echo;
     return code;
 }
 
@@ -104,10 +104,10 @@ static void test_a_paused_session_gets_nothing(void **state)
 {
     struct client c = open_session(*state);
 
-    http2_pause(echo.conn, true);
+    http2_set_read_paused(echo.conn, true);
     client_send(&c, "ping");
     client_expect_silence(&c);
-    http2_pause(echo.conn, false);
+    http2_set_read_paused(echo.conn, false);
     client_until(&c, "ping");
     client_close(&c);
 }
@@ -118,20 +118,20 @@ static void test_a_client_that_reads_nothing(void **state)
     struct client c = open_session(f);
 
     echo.filler = SIZE_MAX;
-    http2_wake(echo.conn);
+    http2_schedule_write(echo.conn);
     fixture_pass(f, HTTP_STALL_MS / 2);
-    for (int i = 0; http_conn_unsent(echo.conn) < HTTP_UNREAD_MAX; i++) {
+    for (int i = 0; http_conn_unsent_bytes(echo.conn) < HTTP_UNREAD_MAX; i++) {
         assert_true(i < 1000);
-        http2_wake(echo.conn);
+        http2_schedule_write(echo.conn);
         fixture_turn(f);
     }
-    assert_int_equal(http_conn_unsent(echo.conn), HTTP_UNREAD_MAX);
+    assert_int_equal(http_conn_unsent_bytes(echo.conn), HTTP_UNREAD_MAX);
     client_write(&c, "ping", 4);
     fixture_turn(f);
     assert_int_equal(echo.taken, strlen(PREFACE));
     fixture_pass(f, 2 * (mono_ms)HTTP_STALL_MS);
     assert_null(echo.conn);
-    assert_int_equal(fixture_stats(f).cut_off, 1);
+    assert_int_equal(fixture_stats(f).slow_readers_dropped, 1);
     client_close(&c);
 }
 
@@ -145,7 +145,7 @@ static void test_the_last_bytes_arrive_although_the_client_sends(void **state)
     fixture_pass(f, 2 * (mono_ms)HTTP_CROWDED_MS);
     echo.filler = SIZE;
     echo.ends = true;
-    http2_wake(echo.conn);
+    http2_schedule_write(echo.conn);
     for (int i = 0; !c.has_ended; i++) {
         assert_true(i < 1000);
         client_write(&c, "ping", echo.conn ? 0 : 4);
@@ -167,7 +167,7 @@ static void test_only_an_idle_guest_makes_room(void **state)
 
     f->monitor->server->config.overflow_max = 4;
     struct client guest = open_session(f);
-    assert_false(http_try_admit(echo.conn, false));
+    assert_false(http_try_promote_overflow(echo.conn, false));
     f->monitor->server->config.overflow_max = 3; /* then none is for a further session */
     echo.is_busy = true;
     c = client_open(f);

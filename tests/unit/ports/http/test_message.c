@@ -18,11 +18,11 @@ enum { BODY_MAX = 20 };
 static struct http_message message;
 
 /* Returns what it has left in `rest`. */
-static enum http_problem read_parts(const char *text, size_t first, struct cursor *rest)
+static enum http_request_error read_parts(const char *text, size_t first, struct cursor *rest)
 {
     *rest = cursor_over(text, first);
     message_begin(&message);
-    enum http_problem problem = message_read(&message, rest, BODY_MAX);
+    enum http_request_error problem = message_read(&message, rest, BODY_MAX);
     rest->left += strlen(text) - first;
     return problem ? problem : message_read(&message, rest, BODY_MAX);
 }
@@ -51,7 +51,7 @@ static void bodies_end_where_the_client_means(void **state)
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         for (size_t first = 0; first <= strlen(rows[i].text); first++) {
             assert_int_equal(read_parts(rows[i].text, first, &rest), HTTP_FINE);
-            assert_int_equal(message.part, PART_DONE);
+            assert_int_equal(message.parse_state, PART_DONE);
             assert_string_equal(buf_str(&message.body), rows[i].body);
             assert_int_equal(rest.left, 1);
             assert_null(message_header(&message, "a")); /* a trailer is no header */
@@ -63,7 +63,7 @@ static void forms_that_a_proxy_might_read_otherwise_are_refused(void **state)
 {
     static const struct {
         const char *text;
-        enum http_problem problem;
+        enum http_request_error problem;
     } rows[] = {
         {POST "Content-Length: 1\r\nContent-Length: 2\r\n\r\n", HTTP_AMBIGUOUS},
         {POST "Content-Length: 1\r\nContent-Length: 10\t\r\n\r\n", HTTP_AMBIGUOUS},
@@ -107,7 +107,7 @@ static void forms_that_a_proxy_might_read_otherwise_are_refused(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         for (size_t first = 0; first <= strlen(rows[i].text); first++) {
-            enum http_problem problem = read_parts(rows[i].text, first, &rest);
+            enum http_request_error problem = read_parts(rows[i].text, first, &rest);
 
             if (problem != rows[i].problem) {
                 fail_msg("%s: %d", rows[i].text, problem);
@@ -125,8 +125,8 @@ static void the_head_has_its_parts(void **state)
     (void)state;
     for (size_t first = 0; first <= strlen(text); first++) {
         assert_int_equal(read_parts(text, first, &rest), HTTP_FINE);
-        assert_string_equal((char *)message.head.data + message.path, "/a%20b");
-        assert_string_equal((char *)message.head.data + message.query, "c=?d");
+        assert_string_equal((char *)message.head.data + message.path_offset, "/a%20b");
+        assert_string_equal((char *)message.head.data + message.query_offset, "c=?d");
         assert_true(message.has_fragment && message.keeps_alive);
         assert_string_equal(message_header(&message, "empty"), "");
         assert_string_equal(message_header(&message, "x"), "1 2");

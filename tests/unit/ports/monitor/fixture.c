@@ -159,24 +159,26 @@ int fixture_setup(void **state)
     (void)snprintf(f->path, sizeof f->path, "%s/http.sock", f->directory);
     (void)snprintf(address, sizeof address, "unix:%s", f->path);
     f->now = 1000000;
-    f->state = (struct monitor_state){.etag = 0xabcd, .is_known = true, .is_follower = true};
-    f->config = (struct monitor_config){
-        .listen_count = 1, .listen = {address}, .watchers_max = WATCHERS_MAX, .beat_ms = BEAT_MS};
+    f->state = (struct monitor_state){.etag = 0xabcd, .is_leader_known = true, .is_follower = true};
+    f->config = (struct monitor_config){.listen_count = 1,
+                                        .listen = {address},
+                                        .watchers_max = WATCHERS_MAX,
+                                        .heartbeat_ms = BEAT_MS};
     if (getenv("RAFTD_TEST_TLS")) {
         open_tls(f, address, sizeof address);
     }
     f->ops = (struct monitor_ops){.server = f,
-                                  .state = op_state,
+                                  .get_leader_state = op_state,
                                   .put_leader = op_put_leader,
-                                  .put_ready = op_put_ready,
+                                  .put_readiness = op_put_ready,
                                   .put_health = op_put_health,
                                   .put_metrics = op_put_metrics,
                                   .put_overview = op_put_overview,
                                   .put_history = op_put_overview,
                                   .put_lock_history = op_put_lock_history,
                                   .overview_hash = op_mark,
-                                  .status = op_ask,
-                                  .members = op_ask,
+                                  .answer_status = op_ask,
+                                  .answer_members = op_ask,
                                   .check_lock = op_ask};
     fixture_open(f);
     *state = f;
@@ -210,8 +212,9 @@ void fixture_turn(struct fixture *f)
     assert_true(event_base_loop(f->base, EVLOOP_ONCE | EVLOOP_NONBLOCK) >= 0);
     monitor_turn(f->monitor, f->now);
     /* Only work for the next turn may be due at once, or the loop would spin. */
-    assert_true(monitor_due(f->monitor) > f->now || !TAILQ_EMPTY(&f->monitor->new_calls) ||
-                (f->monitor->server->tunnels && tunnels_has_work(f->monitor->server->tunnels)));
+    assert_true(
+        monitor_due(f->monitor) > f->now || !TAILQ_EMPTY(&f->monitor->new_calls) ||
+        (f->monitor->server->tls_tunnels && tunnels_has_work(f->monitor->server->tls_tunnels)));
 }
 
 void fixture_settle(struct fixture *f)
@@ -388,7 +391,7 @@ void client_until(struct client *c, const char *text)
         fixture_turn(c->f);
         client_read(c);
     }
-    buf_drop(&c->in, (size_t)(found - (char *)c->in.data) + strlen(text));
+    buf_drop_front(&c->in, (size_t)(found - (char *)c->in.data) + strlen(text));
     buf_reserve(&c->in, 1);
     c->in.data[c->in.size] = 0;
 }
@@ -436,7 +439,7 @@ static void take(struct client *c, char *out, size_t size, size_t count)
     assert_true(count < size);
     memcpy(out, c->in.data, count);
     out[count] = 0;
-    buf_drop(&c->in, count);
+    buf_drop_front(&c->in, count);
     buf_reserve(&c->in, 1);
     c->in.data[c->in.size] = 0;
 }

@@ -85,15 +85,15 @@ static void test_checks_of_a_lock(void **state)
     client_answer(&c, false, &a);
     assert_int_equal(a.status, 503);
     assert_string_equal(a.body, "why\n");
-    f->monitor->checks = MONITOR_CHECKS_MAX;
+    f->monitor->lock_check_count = MONITOR_CHECKS_MAX;
     client_get(&c, "/health/lock/m", &a);
     assert_int_equal(a.status, 503);
-    f->monitor->checks = 0;
+    f->monitor->lock_check_count = 0;
     client_send(&c, "OPTIONS /health/lock/m HTTP/1.0\r\n\r\n");
     answer_check(f, "m", true);
     client_answer(&c, false, &a);
     assert_int_equal(a.status, 200);
-    assert_int_equal(f->monitor->checks, 0);
+    assert_int_equal(f->monitor->lock_check_count, 0);
     client_close(&c);
 }
 
@@ -152,7 +152,7 @@ static void test_readiness(void **state)
     assert_true(f->verbose);
     client_get(&c, "/replica", &a); /* a follower that is not ready */
     assert_int_equal(a.status, 503);
-    f->state.is_known = false;
+    f->state.is_leader_known = false;
     client_get(&c, "/v1/leader", &a);
     assert_int_equal(a.status, 503);
     assert_string_equal(a.body, LEADER_JSON "\n");

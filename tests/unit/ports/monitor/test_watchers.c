@@ -172,7 +172,7 @@ static void test_claims_are_counted(void **state)
     struct fixture *f = *state;
 
     for (size_t i = 0; i < sizeof requests / sizeof requests[0]; i++) {
-        f->state = (struct monitor_state){.etag = 0xabcd, .is_known = true};
+        f->state = (struct monitor_state){.etag = 0xabcd, .is_leader_known = true};
         struct client c = watcher(f, requests[i]);
         f->claims = 0;
         f->state.is_leader = true;
@@ -209,7 +209,7 @@ static void test_slow_reader(void **state)
         client_settle(&quick);
         assert_true(++told < 100);
     }
-    assert_int_equal(fixture_stats(f).cut_off, 1);
+    assert_int_equal(fixture_stats(f).slow_readers_dropped, 1);
     assert_false(quick.has_ended);
     client_expect_end(&slow);
     client_close(&slow);
@@ -228,12 +228,12 @@ static bool awaits_acknowledgement(const struct http_conn *conn)
 /* On a busy machine the kernel may take a while to see that there is space again. */
 static bool stays_unread(struct fixture *f, const struct http_conn *conn)
 {
-    for (int i = 0; i < 30 && http_conn_unsent(conn) > 0; i++) {
+    for (int i = 0; i < 30 && http_conn_unsent_bytes(conn) > 0; i++) {
         i = awaits_acknowledgement(conn) ? 0 : i;
         (void)poll(NULL, 0, 1);
         fixture_settle(f);
     }
-    return http_conn_unsent(conn) > 0;
+    return http_conn_unsent_bytes(conn) > 0;
 }
 
 /* Sends states until the client has left one unread. */
@@ -254,7 +254,7 @@ static void test_stalled_reader(void **state)
     struct fixture *f = *state;
     struct client c = watcher(f, WATCH);
 
-    f->monitor->beat_at = UINT64_MAX - 1; /* a heartbeat would count as unread, too */
+    f->monitor->next_heartbeat_at = UINT64_MAX - 1; /* a heartbeat would count as unread, too */
     fixture_pass(f, 2 * HTTP_STALL_MS);
     assert_int_equal(fixture_stats(f).watchers, 1); /* there was nothing to read */
     fill(f);
@@ -266,7 +266,7 @@ static void test_stalled_reader(void **state)
     assert_int_equal(fixture_stats(f).watchers, 1);
     fixture_pass(f, 2 * HTTP_SWEEP_MS);
     assert_int_equal(fixture_stats(f).watchers, 0);
-    assert_int_equal(fixture_stats(f).cut_off, 1);
+    assert_int_equal(fixture_stats(f).slow_readers_dropped, 1);
     client_close(&c);
 }
 
@@ -325,7 +325,7 @@ static void test_viewers_have_their_own_limit(void **state)
     for (int i = 0; i <= WATCHERS_MAX; i++) {
         client_close(&viewers[i]);
     }
-    while (f->monitor->viewers.count > 0) {
+    while (f->monitor->overview_streams.count > 0) {
         fixture_turn(f);
     }
     c = watcher(f, "GET /v1/watch?overview HTTP/1.1\r\nAccept: application/x-ndjson\r\n\r\n");

@@ -55,7 +55,7 @@ static void expect_in(const char *text, const char *part)
 static int check(const char *fields, uint64_t tolerates)
 {
     json_t *status = parse(fields);
-    const int code = plugin_put(status, tolerates, &out);
+    const int code = plugin_put_check_result(status, tolerates, &out);
 
     json_decref(status);
     return code;
@@ -87,11 +87,11 @@ static void status_says_each_sentence_once(void **state)
     assert_null(strstr(text, "\ndrained"));
 }
 
-static enum tone tone_of(const char *fields)
+static enum severity_colour tone_of(const char *fields)
 {
     json_t *status = parse(fields);
     const struct health h = health_from_status(status, &out);
-    const enum tone tone = health_tone(status, &h);
+    const enum severity_colour tone = health_severity_colour(status, &h);
 
     json_decref(status);
     return tone;

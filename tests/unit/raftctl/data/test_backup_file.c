@@ -66,7 +66,7 @@ static struct state *make_state(struct state_rows *rows)
 
     for (uint64_t i = 1; i <= 2; i++) {
         struct state_txn txn = {.ops_count = 1};
-        struct state_command command = {.quota = UINT64_MAX};
+        struct state_command command = {.quota_bytes = UINT64_MAX};
         struct state_result result;
         struct buf bytes = BUF_INIT;
         struct buf entry = BUF_INIT;
@@ -89,18 +89,18 @@ static struct state *make_state(struct state_rows *rows)
 
 static void add(struct backup_writer *w, struct buf *piece)
 {
-    assert_int_equal(backup_add(w, piece->data, piece->size, &error), 0);
+    assert_int_equal(backup_append_piece(w, piece->data, piece->size, &error), 0);
     piece->size = 0;
 }
 
 static void add_all(struct backup_writer *w)
 {
-    struct stream_origin origin = {.node = 4, .cluster = {{9}}, .created_ms = 77, .version = "1.2"};
+    struct backup_origin origin = {.node = 4, .cluster = {{9}}, .created_ms = 77, .version = "1.2"};
     struct state_rows rows = {0};
     struct state *s = make_state(&rows);
     struct stream_head head = {.index = 2,
                                .term = 1,
-                               .chain = 3,
+                               .chain_hash = 3,
                                .revision = state_revision(s),
                                .digest = state_digest(s),
                                .membership_index = 1,
@@ -110,7 +110,7 @@ static void add_all(struct backup_writer *w)
     uint64_t counted;
 
     buf_put_u8(&piece, STREAM_ORIGIN);
-    stream_put_origin(&piece, &origin);
+    stream_put_backup_origin(&piece, &origin);
     add(w, &piece);
     buf_put_u8(&piece, STREAM_HEAD);
     stream_put_head(&piece, &head);
@@ -119,8 +119,8 @@ static void add_all(struct backup_writer *w)
     for (uint32_t i = 0; i < rows.count; i++) { /* a piece each */
         const struct state_row *row = &rows.rows[i];
         buf_put_u8(&piece, STREAM_ROWS);
-        stream_put_row(&piece, rows.bytes.data + row->key_at, row->key_size,
-                       rows.bytes.data + row->value_at, row->value_size);
+        stream_put_row(&piece, rows.bytes.data + row->key_offset, row->key_size,
+                       rows.bytes.data + row->value_offset, row->value_size);
         counted += piece.size - 1;
         add(w, &piece);
     }
@@ -157,7 +157,7 @@ static void a_written_backup_can_be_read(void **state)
     assert_int_equal(stat(path, &st), 0);
     assert_int_equal(st.st_mode & 07777, 0600);
     assert_int_equal(backup_load_file(path, &b, &error), 0);
-    assert_int_equal(b.bytes, st.st_size);
+    assert_int_equal(b.file_size, st.st_size);
     assert_int_equal(b.origin.node, 4);
     assert_int_equal(b.origin.cluster.bytes[0], 9);
     assert_int_equal(b.origin.created_ms, 77);
@@ -166,12 +166,12 @@ static void a_written_backup_can_be_read(void **state)
     assert_int_equal(b.head.revision, 2);
     assert_int_equal(b.membership->size, 3);
     assert_memory_equal(b.membership->data, "who", 3);
-    assert_int_equal(state_keys(b.state), 2);
+    assert_int_equal(state_key_count(b.state), 2);
     assert_true(state_get(b.state, "b", 1, &kv));
     assert_memory_equal(kv.value, "value", 5);
     backup_done(&b);
     assert_int_equal(backup_check(path, "it", &b, &error), 0);
-    assert_int_equal(b.keys, 2);
+    assert_int_equal(b.key_count, 2);
     assert_null(b.state);
     backup_done(&b);
 }
@@ -299,12 +299,12 @@ static void an_incomplete_backup_never_gets_its_name(void **state)
     struct backup_writer w;
     struct backup_info b;
     struct buf piece = BUF_INIT;
-    struct stream_origin origin = {.node = 4};
+    struct backup_origin origin = {.node = 4};
 
     (void)state;
     assert_int_equal(backup_create(&w, path, &error), 0);
     buf_put_u8(&piece, STREAM_ORIGIN);
-    stream_put_origin(&piece, &origin);
+    stream_put_backup_origin(&piece, &origin);
     add(&w, &piece);
     buf_done(&piece);
     assert_int_equal(backup_verify(&w, &b, &error), -RD_EINVALID);

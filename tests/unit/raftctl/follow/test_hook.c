@@ -90,7 +90,7 @@ static void start(struct runner *hook, const char *script, const char *event, co
     hook_start(hook, make("hook", 0755, script), event, state, timeout_ms);
 }
 
-static void wait_for_end(struct runner *hook, struct runner_end *end)
+static void wait_for_end(struct runner *hook, struct runner_result *end)
 {
     uint64_t deadline = mono_now_ms() + PATIENCE_MS;
 
@@ -99,13 +99,13 @@ static void wait_for_end(struct runner *hook, struct runner_end *end)
         (void)poll(NULL, 0, 2);
     }
     runner_finish(hook);
-    *end = hook->end;
-    assert_false(hook->runs);
+    *end = hook->result;
+    assert_false(hook->is_running);
     assert_false(runner_step(hook));
 }
 
 static void run(const char *script, const char *event, json_t *state, uint64_t timeout_ms,
-                struct runner_end *end)
+                struct runner_result *end)
 {
     struct runner hook = {0};
 
@@ -125,7 +125,7 @@ static json_t *leads_in_7(void)
 
 static void passes_the_state(void **state)
 {
-    struct runner_end end;
+    struct runner_result end;
 
     (void)state;
     assert_int_equal(setenv("RAFTD_FENCE", "of the caller", 1), 0);
@@ -133,7 +133,7 @@ static void passes_the_state(void **state)
     run("env > env; cat > in", "start", leads_in_7(), 0, &end);
     assert_int_equal(end.status, 0);
     assert_int_equal(end.signal, 0);
-    assert_false(end.is_late);
+    assert_false(end.has_timed_out);
     assert_true(has_line("env", "RAFTD_EVENT=start"));
     assert_true(has_line("env", "RAFTD_STATE=follower"));
     assert_true(has_line("env", "RAFTD_IS_LEADER=0"));
@@ -150,7 +150,7 @@ static void passes_the_state(void **state)
 static void unknown_values_are_empty(void **state)
 {
     json_t *last = leads_in_7();
-    struct runner_end end;
+    struct runner_result end;
 
     (void)state;
     run("env > env; cat > in", "change", follow_unreachable_state(last, "gone"), 0, &end);
@@ -190,7 +190,7 @@ static void compares_states(void **state)
 
 static void reports_the_end(void **state)
 {
-    struct runner_end end;
+    struct runner_result end;
 
     (void)state;
     run("exit 3", "start", leads_in_7(), 0, &end);
@@ -198,13 +198,13 @@ static void reports_the_end(void **state)
     run("kill -9 $$", "start", leads_in_7(), 0, &end);
     assert_int_equal(end.status, -1);
     assert_int_equal(end.signal, SIGKILL);
-    assert_false(end.is_late);
+    assert_false(end.has_timed_out);
 }
 
 /* Whatever raftctl blocks or its caller ignores. */
 static void starts_with_usual_signals(void **state)
 {
-    struct runner_end end;
+    struct runner_result end;
     sigset_t set;
 
     (void)state;
@@ -219,11 +219,11 @@ static void starts_with_usual_signals(void **state)
 
 static void ends_a_slow_hook(void **state)
 {
-    struct runner_end end;
+    struct runner_result end;
 
     (void)state;
     run("sleep 60", "start", leads_in_7(), 50, &end);
-    assert_true(end.is_late);
+    assert_true(end.has_timed_out);
     assert_int_equal(end.signal, SIGTERM);
     assert_true(end.took_ms >= 50);
 }
@@ -231,7 +231,7 @@ static void ends_a_slow_hook(void **state)
 static void kills_a_hook_that_ignores_sigterm(void **state)
 {
     struct runner hook = {0};
-    struct runner_end end;
+    struct runner_result end;
     json_t *told = leads_in_7();
     uint64_t deadline = mono_now_ms() + PATIENCE_MS;
 
@@ -245,7 +245,7 @@ static void kills_a_hook_that_ignores_sigterm(void **state)
     runner_shorten_limit(&hook, 50);
     wait_for_end(&hook, &end);
     json_decref(told);
-    assert_true(end.is_late);
+    assert_true(end.has_timed_out);
     assert_int_equal(end.signal, SIGKILL);
     assert_true(end.took_ms >= 50 + RUNNER_GRACE_MS);
     pid_t group = (pid_t)strtol(read_text("pid"), NULL, 10);
@@ -260,15 +260,15 @@ static void kills_a_hook_that_ignores_sigterm(void **state)
 static void shortens_a_limit(void **state)
 {
     struct runner hook = {0};
-    struct runner_end end;
+    struct runner_result end;
     json_t *told = leads_in_7();
 
     (void)state;
     start(&hook, "exec sleep 60", "start", told, 0);
-    assert_true(hook.due == UINT64_MAX);
+    assert_true(hook.timeout_at == UINT64_MAX);
     runner_shorten_limit(&hook, 10);
     runner_shorten_limit(&hook, 60000);
-    assert_true(runner_due(&hook) <= mono_now_ms() + 10);
+    assert_true(runner_next_step_at(&hook) <= mono_now_ms() + 10);
     wait_for_end(&hook, &end);
     assert_int_equal(end.signal, SIGTERM);
     json_decref(told);
@@ -276,7 +276,7 @@ static void shortens_a_limit(void **state)
 
 static void reports_a_hook_that_cannot_run(void **state)
 {
-    struct runner_end end;
+    struct runner_result end;
     struct runner hook = {0};
     json_t *told = leads_in_7();
 
@@ -302,10 +302,10 @@ static void checks_file_names(void **state)
 
     (void)state;
     for (size_t i = 0; i < sizeof good / sizeof good[0]; i++) {
-        assert_true(hook_list_is_name(good[i]));
+        assert_true(hook_list_is_valid_name(good[i]));
     }
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
-        assert_false(hook_list_is_name(bad[i]));
+        assert_false(hook_list_is_valid_name(bad[i]));
     }
 }
 
@@ -317,7 +317,7 @@ static void lists_a_directory(void **state)
     (void)state;
     (void)snprintf(folder, sizeof folder, "%s", in_dir("d"));
     assert_int_equal(mkdir(folder, 0755), 0);
-    assert_int_equal(hook_list_make(folder, &list, &error), 0);
+    assert_int_equal(hook_list_scan_path(folder, &list, &error), 0);
     assert_int_equal(list.count, 0);
     (void)make("d/b", 0755, "");
     (void)make("d/a.sh", 0755, "");
@@ -328,7 +328,7 @@ static void lists_a_directory(void **state)
     assert_int_equal(mkdir(in_dir("d/folder"), 0755), 0);
     assert_int_equal(symlink("b", in_dir("d/linked")), 0);
     assert_int_equal(symlink("nothing", in_dir("d/dangling")), 0);
-    assert_int_equal(hook_list_make(folder, &list, &error), 0);
+    assert_int_equal(hook_list_scan_path(folder, &list, &error), 0);
     assert_int_equal(list.count, 5);
     static const char *const names[] = {"10", "B", "a.sh", "b", "linked"};
     for (uint32_t i = 0; i < list.count; i++) {
@@ -342,22 +342,22 @@ static void refuses_other_paths(void **state)
     struct hook_list list = {0};
 
     (void)state;
-    assert_int_equal(hook_list_make(in_dir("none"), &list, &error), -RD_EUSAGE);
+    assert_int_equal(hook_list_scan_path(in_dir("none"), &list, &error), -RD_EUSAGE);
     assert_non_null(strstr(error.message, "No such file"));
-    assert_int_equal(hook_list_make("echo changed", &list, &error), -RD_EUSAGE);
+    assert_int_equal(hook_list_scan_path("echo changed", &list, &error), -RD_EUSAGE);
     assert_non_null(strstr(error.message, "not a shell command"));
-    assert_int_equal(hook_list_make(make("plain", 0644, ""), &list, &error), -RD_EUSAGE);
+    assert_int_equal(hook_list_scan_path(make("plain", 0644, ""), &list, &error), -RD_EUSAGE);
     assert_non_null(strstr(error.message, "neither a directory nor an executable file: chmod +x"));
-    assert_int_equal(hook_list_make("/dev/null", &list, &error), -RD_EUSAGE);
+    assert_int_equal(hook_list_scan_path("/dev/null", &list, &error), -RD_EUSAGE);
     assert_non_null(strstr(error.message, "neither a directory nor an executable file"));
-    assert_int_equal(hook_list_make(make("program", 0755, ""), &list, &error), 0);
+    assert_int_equal(hook_list_scan_path(make("program", 0755, ""), &list, &error), 0);
     assert_int_equal(list.count, 1);
     hook_list_done(&list);
 }
 
 /* ---- Rounds ---- */
 
-static void step_until_closed(struct round *r)
+static void step_until_closed(struct hook_round *r)
 {
     uint64_t deadline = mono_now_ms() + PATIENCE_MS;
 
@@ -365,19 +365,19 @@ static void step_until_closed(struct round *r)
         assert_int_equal(round_step(r, &error), 0);
         assert_true(mono_now_ms() < deadline);
         (void)poll(NULL, 0, 2);
-    } while (r->open);
+    } while (r->is_in_progress);
 }
 
-static void run_again(struct round *r)
+static void run_again(struct hook_round *r)
 {
-    assert_true(r->retry_at != UINT64_MAX && round_deadline(r) == r->retry_at);
+    assert_true(r->retry_at != UINT64_MAX && round_next_step_at(r) == r->retry_at);
     r->retry_at = mono_now_ms();
     step_until_closed(r);
 }
 
 static void repeats_failed_hooks(void **state)
 {
-    struct round r;
+    struct hook_round r;
     json_t *told = leads_in_7();
     char folder[sizeof path];
 
@@ -404,7 +404,7 @@ static void repeats_failed_hooks(void **state)
     (void)make("good", 0644, "");
     run_again(&r);
     assert_string_equal(read_text("ran"), "3 start\n");
-    assert_true(r.retry_at == UINT64_MAX && round_deadline(&r) == UINT64_MAX);
+    assert_true(r.retry_at == UINT64_MAX && round_next_step_at(&r) == UINT64_MAX);
     round_begin(&r, told);
     step_until_closed(&r);
     assert_string_equal(read_text("ran"), "3 start\n1 change\n3 change\n4 change\n");
@@ -414,7 +414,7 @@ static void repeats_failed_hooks(void **state)
 
 static void lists_again_after_an_error(void **state)
 {
-    struct round r;
+    struct hook_round r;
     json_t *told = leads_in_7();
     char file[sizeof path];
 
@@ -434,7 +434,7 @@ static void lists_again_after_an_error(void **state)
 
 static void stops_after_the_running_hook(void **state)
 {
-    struct round r;
+    struct hook_round r;
     json_t *told = leads_in_7();
     char folder[sizeof path];
     uint64_t deadline = mono_now_ms() + PATIENCE_MS;
@@ -447,9 +447,9 @@ static void stops_after_the_running_hook(void **state)
     round_init(&r, folder);
     round_begin(&r, told);
     assert_int_equal(round_step(&r, &error), 0);
-    assert_true(r.hook.runs);
+    assert_true(r.hook_runner.is_running);
     round_stop(&r, 20);
-    while (r.hook.runs) {
+    while (r.hook_runner.is_running) {
         assert_true(mono_now_ms() < deadline);
         assert_int_equal(round_step(&r, &error), 0);
         (void)poll(NULL, 0, 2);

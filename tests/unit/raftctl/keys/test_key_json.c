@@ -86,16 +86,16 @@ static int read_text(const char *text, struct buf *got)
     for (const char *c = text; *c; c++) {
         buf_put_u8(&json, *c == '\'' ? '"' : (uint8_t)*c);
     }
-    assert_true(key_json_is(buf_str(&json), json.size));
+    assert_true(key_json_is_json_input(buf_str(&json), json.size));
     int code = key_json_read(buf_str(&json), json.size, &list, &e);
     for (uint32_t i = 0; code == 0 && i < list.count; i++) {
-        terminal_escaped(got, list.items[i].key->data, list.items[i].key->size);
+        terminal_put_escaped(got, list.items[i].key->data, list.items[i].key->size);
         buf_put_u8(got, '=');
-        terminal_escaped(got, list.items[i].value->data, list.items[i].value->size);
+        terminal_put_escaped(got, list.items[i].value->data, list.items[i].value->size);
         buf_put_u8(got, ' ');
     }
-    buf_printf(got, "%s%s", list.leased ? "leased " : "",
-               code ? e.message : buf_str(&list.leased_names));
+    buf_printf(got, "%s%s", list.skipped_leased_count ? "leased " : "",
+               code ? e.message : buf_str(&list.skipped_leased_names));
     key_list_done(&list);
     buf_done(&json);
     return code;
@@ -131,7 +131,7 @@ static void a_key_of_a_text_may_look_like_json(void **state)
 
     (void)state;
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
-        assert_false(key_json_is(texts[i], strlen(texts[i])));
+        assert_false(key_json_is_json_input(texts[i], strlen(texts[i])));
     }
 }
 

@@ -14,7 +14,7 @@ static struct buf key, value, line;
 static int read_line(const char *text)
 {
     const char *why = NULL;
-    int found = key_text_read(text, strlen(text), &key, &value, &why);
+    int found = key_text_parse_line(text, strlen(text), &key, &value, &why);
 
     assert_true((found < 0) == (why != NULL));
     return found;
@@ -85,12 +85,13 @@ static void assert_survives(const struct buf *its_key, const struct buf *its_val
     const char *why = NULL;
 
     line.size = 0;
-    key_text_put(its_key, its_value, &line);
+    key_text_put_line(its_key, its_value, &line);
     assert_int_equal(line.data[line.size - 1], '\n');
     assert_null(memchr(line.data, '\n', line.size - 1));
     /* An editor that cuts or puts blanks at the ends changes nothing. */
     assert_true(line.data[0] != ' ' && line.data[line.size - 2] != ' ');
-    assert_int_equal(key_text_read((const char *)line.data, line.size - 1, &key, &value, &why), 1);
+    assert_int_equal(
+        key_text_parse_line((const char *)line.data, line.size - 1, &key, &value, &why), 1);
     assert_int_equal(key.size, its_key->size);
     assert_memory_equal(key.data, its_key->data, key.size);
     assert_int_equal(value.size, its_value->size);

@@ -29,10 +29,10 @@ static struct ctl_error error;
 
 static int issue(const char *hosts, struct buf *cert, struct buf *key)
 {
-    const struct ca_request request = {
+    const struct certificate_request request = {
         sample.cluster, sample.id, sample.name, sample.address, hosts, false, 0};
 
-    return ca_issue(authority, &request, cert, key, &error);
+    return ca_issue_certificate(authority, &request, cert, key, &error);
 }
 
 static int set_up(void **state)
@@ -253,9 +253,9 @@ static void a_certificate_belongs_to_one_cluster_and_authority(void **state)
     struct buf ca = BUF_INIT, key = BUF_INIT, none = BUF_INIT;
 
     (void)state;
-    assert_int_equal(certificate_node(&sample.cert, sample.cluster), sample.id);
-    assert_int_equal(certificate_node(&sample.cert, "prod"), 0);
-    assert_int_equal(certificate_node(&none, "prod"), 0);
+    assert_int_equal(certificate_node_id(&sample.cert, sample.cluster), sample.id);
+    assert_int_equal(certificate_node_id(&sample.cert, "prod"), 0);
+    assert_int_equal(certificate_node_id(&none, "prod"), 0);
     assert_int_equal(certificate_check_time(&sample.cert, &error), 0);
     assert_int_equal(ca_create(sample.cluster, &ca, &key, &error), 0);
     assert_false(certificate_is_signed_by(&sample.cert, &ca));

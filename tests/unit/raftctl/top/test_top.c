@@ -17,7 +17,7 @@
 static_assert((int)VIEW_NAME_MAX >= (int)STATE_SHORT_KEY_MAX, "the cursor holds each name");
 
 static json_t *overview;
-static struct scene scene;
+static struct layout_input scene;
 static struct view view;
 static struct buf shown;
 
@@ -58,7 +58,7 @@ static void make(int members, int locks, const char *name)
                                      2, "ttl_ms", 10000, "lease", json_sprintf("a%x", (unsigned)i),
                                      "member", 1, "since_ms", 179940000, "waiting_members", 2));
     }
-    scene = (struct scene){.overview = overview, .columns = 80, .rows = 24};
+    scene = (struct layout_input){.overview = overview, .columns = 80, .rows = 24};
     view = (struct view){0};
 }
 
@@ -72,16 +72,16 @@ static void add(json_t *object, const char *fields)
 static const char *after(const char *keys)
 {
     for (; *keys; keys++) {
-        view_press(&view, *keys);
+        view_handle_key(&view, *keys);
     }
-    struct picture p = layout(&scene, &view);
+    struct styled_lines p = layout_screen(&scene, &view);
     assert_true(scene.rows == 0 || p.count == scene.rows);
     for (uint32_t i = 0; i < p.count; i++) {
-        assert_true(scene.columns == 0 || terminal_width(p.lines[i].text) <= scene.columns);
+        assert_true(scene.columns == 0 || terminal_text_width(p.lines[i].text) <= scene.columns);
         assert_null(strpbrk(p.lines[i].text, "\x1b\r\n\t\x9b"));
     }
     shown.size = 0;
-    picture_put(&p, &shown);
+    picture_put_plain_text(&p, &shown);
     picture_done(&p);
     assert_true(utf8_is_valid(shown.data, shown.size));
     return buf_str(&shown);
@@ -94,10 +94,10 @@ static void expect(const char *keys, const char *text)
     }
 }
 
-static enum style style_of(uint32_t line)
+static enum line_style style_of(uint32_t line)
 {
-    struct picture p = layout(&scene, &view);
-    enum style style = p.lines[line].style;
+    struct styled_lines p = layout_screen(&scene, &view);
+    enum line_style style = p.lines[line].style;
 
     picture_done(&p);
     return style;
@@ -106,7 +106,7 @@ static enum style style_of(uint32_t line)
 static void expect_cursor(const char *keys, const char *name)
 {
     after(keys);
-    struct picture p = layout(&scene, &view);
+    struct styled_lines p = layout_screen(&scene, &view);
     uint32_t found = 0;
 
     for (uint32_t i = 0; i < p.count; i++) {
@@ -178,7 +178,7 @@ static void each_size_is_filled_exactly(void **state)
     for (size_t i = 0; i < SIZES * SIZES; i++) {
         scene.columns = sizes[i % SIZES];
         scene.rows = sizes[i / SIZES];
-        scene.trouble = i % 3 ? NULL : odd;
+        scene.overview_error = i % 3 ? NULL : odd;
         for (int page = 0; page < 5; page++) {
             after("\tsG");
         }
@@ -193,7 +193,7 @@ static void wide_characters_keep_columns_aligned(void **state)
     make(1, 1, "日本語日本");
     expect("", " LEASE\njob1 held  日本語日本1 日本語日本 01:59:00");
     shown.size = 0;
-    terminal_cut(&shown, "日本語日本", 7);
+    terminal_put_truncated(&shown, "日本語日本", 7);
     assert_string_equal(buf_str(&shown), "日本...");
 }
 
@@ -241,7 +241,7 @@ static void keys_sort_and_scroll(void **state)
     expect("?", "-- Help: lines 1-20 of ");
     expect("G", "  GAP ");
     expect("?x\xc3", "-- History");
-    assert_false(view.quit);
+    assert_false(view.should_quit);
 }
 
 static void the_cursor_stays_on_its_lock(void **state)
@@ -283,7 +283,7 @@ static void locks_in_trouble_come_first(void **state)
     assert_int_equal(style_of(7), STYLE_PLAIN);
     expect_cursor("G", "a      free ");
     shown.size = 0;
-    locks_put_troubles(overview, &shown);
+    locks_put_problem_overview(overview, &shown);
     assert_string_equal(buf_str(&shown), "mail has no holder; job99 is flapping");
 }
 
@@ -395,11 +395,11 @@ static void the_details_of_a_lock(void **state)
                  "01:59:00  db1     db          1  <=10.0s  expired\n"
                  "01:58:50  none    -           -        -  died\n");
     assert_null(strstr(after("\nj\n"), "REASON")); /* that history is of another lock */
-    scene.lock_refusal = "raftd is older";
+    scene.lock_history_error = "raftd is older";
     expect("", "\nhistory   raftd is older\n");
     shown.size = 0;
     render_history(
-        &(struct command_result){NULL, &(struct invocation){.set[OPT_LOCK] = true}, history},
+        &(struct command_result){NULL, &(struct invocation){.given[OPT_LOCK] = true}, history},
         &shown);
     assert_non_null(strstr(buf_str(&shown), "died\n1970-01-03 01:59:00  db1 "));
     json_decref(history);
@@ -438,8 +438,8 @@ static void faults_and_old_data_are_marked(void **state)
     assert_int_equal(style_of(1), STYLE_GOOD);
     assert_int_equal(style_of(8), STYLE_PLAIN);
     assert_int_equal(style_of(9), STYLE_FAULTY);
-    scene.trouble = "it hangs";
-    scene.age_ms = 2500;
+    scene.overview_error = "it hangs";
+    scene.overview_age_ms = 2500;
     expect("", "\nOLD DATA  from 2.5s ago; it hangs\nleader ");
     assert_int_equal(style_of(1), STYLE_ALARM);
     assert_int_equal(style_of(9), STYLE_OLD);
@@ -452,7 +452,7 @@ static void expect_rates(int uptime_ms, int writes, int reads, const char *text)
     json_t *sample = json_pack("{s{s{si}} s{si si}}", "status", "process", "uptime_ms", uptime_ms,
                                "counts", "writes", writes, "reads", reads);
 
-    rates_take(&scene.rates, sample);
+    rates_add_sample(&scene.rates, sample);
     json_decref(sample);
     expect("", text);
 }

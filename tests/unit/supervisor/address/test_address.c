@@ -58,7 +58,7 @@ static void knows_subnets_and_hosts(void **state)
         const struct cidr c = parsed(cases[i].text);
 
         assert_int_equal(cidr_contains(&subnet, &c), cases[i].is_inside);
-        assert_int_equal(cidr_is_for_host(&c), cases[i].is_for_host);
+        assert_int_equal(cidr_is_usable_host_address(&c), cases[i].is_for_host);
     }
 }
 
@@ -68,20 +68,21 @@ static void knows_subnets_and_hosts(void **state)
  * which is as late as the kernel allows. */
 static void live(uint64_t ttl_ms, uint64_t answer_ms, uint32_t count)
 {
-    struct address_lifetime l = lifetime_of(ttl_ms);
+    struct address_lifetime l = lifetime_for_ttl(ttl_ms);
     uint64_t asked_at = 100000, now = asked_at + answer_ms, ends_at = asked_at + ttl_ms;
-    enum lifetime_step step;
+    enum lifetime_action step;
 
-    while ((step = lifetime_step(&l, ends_at, now)) != LIFETIME_REMOVE) {
+    while ((step = lifetime_next_action(&l, ends_at, now)) != LIFETIME_REMOVE) {
         uint64_t answer_at = count ? asked_at + ttl_ms / 4 + answer_ms : UINT64_MAX;
 
         if (step == LIFETIME_PUT) {
-            assert_true(!l.put_at || now + 250 <= l.put_at + 1000ULL * l.seconds);
-            assert_true(now + 1000ULL * l.seconds + LIFETIME_LATE_MS < ends_at);
-            (void)lifetime_record_put(&l, !l.put_at, now);
+            assert_true(!l.last_refresh_at ||
+                        now + 250 <= l.last_refresh_at + 1000ULL * l.kernel_lifetime_s);
+            assert_true(now + 1000ULL * l.kernel_lifetime_s + LIFETIME_LATE_MS < ends_at);
+            (void)lifetime_record_refresh(&l, !l.last_refresh_at, now);
         }
-        assert_in_range(lifetime_due(&l, ends_at, now), now + 1, ends_at);
-        now = mono_earlier(lifetime_due(&l, ends_at, now), answer_at);
+        assert_in_range(lifetime_next_action_at(&l, ends_at, now), now + 1, ends_at);
+        now = mono_earlier(lifetime_next_action_at(&l, ends_at, now), answer_at);
         if (now == answer_at) {
             asked_at += ttl_ms / 4;
             ends_at = asked_at + ttl_ms;
@@ -110,20 +111,22 @@ static void with_a_filter_it_lasts_until_a_tenth_is_left(void **state)
     (void)state;
     for (uint64_t ttl_ms = 1000; ttl_ms <= 4000; ttl_ms += 1000) {
         for (uint64_t lost_at = 100000; lost_at < 103000; lost_at += 37) {
-            struct address_lifetime l = {.seconds = 1, .margin_ms = ttl_ms / 10};
+            struct address_lifetime l = {.kernel_lifetime_s = 1, .filter_margin_ms = ttl_ms / 10};
             uint64_t now = 100000, ends_at = now + ttl_ms;
-            enum lifetime_step step;
+            enum lifetime_action step;
 
-            for (; (step = lifetime_step(&l, ends_at, now)) != LIFETIME_REMOVE; now++) {
-                ends_at = now <= lost_at && now % l.margin_ms == 0 ? now + ttl_ms : ends_at;
+            for (; (step = lifetime_next_action(&l, ends_at, now)) != LIFETIME_REMOVE; now++) {
+                ends_at = now <= lost_at && now % l.filter_margin_ms == 0 ? now + ttl_ms : ends_at;
                 if (step == LIFETIME_PUT) {
-                    assert_true(now < ends_at - 2 * l.margin_ms);
-                    (void)lifetime_record_put(&l, !l.put_at, now);
+                    assert_true(now < ends_at - 2 * l.filter_margin_ms);
+                    (void)lifetime_record_refresh(&l, !l.last_refresh_at, now);
                 }
-                assert_true(l.put_at + lifetime_linger_ms(&l) <= lifetime_gone_by(&l, ends_at));
-                assert_true(l.put_at + lifetime_linger_ms(&l) <= lifetime_gone_by(&l, now));
+                assert_true(l.last_refresh_at + lifetime_linger_ms(&l) <=
+                            lifetime_gone_by(&l, ends_at));
+                assert_true(l.last_refresh_at + lifetime_linger_ms(&l) <=
+                            lifetime_gone_by(&l, now));
             }
-            assert_in_range(ends_at - now, l.margin_ms, l.margin_ms + 1);
+            assert_in_range(ends_at - now, l.filter_margin_ms, l.filter_margin_ms + 1);
         }
     }
 }
@@ -141,26 +144,26 @@ static void with_a_short_ttl_a_hand_over_probes_three_times(void **state)
 
 static void is_not_put_after_a_pause(void **state)
 {
-    struct address_lifetime l = lifetime_of(10000);
+    struct address_lifetime l = lifetime_for_ttl(10000);
 
     (void)state;
-    (void)lifetime_record_put(&l, true, 1000);
-    assert_int_equal(lifetime_step(&l, 11000, 7700), LIFETIME_PUT);
-    assert_int_equal(lifetime_step(&l, 11000, 7750), LIFETIME_REMOVE);
-    l.put_at = 0;
-    assert_int_equal(lifetime_step(&l, 11000, 7750), LIFETIME_WAIT);
-    assert_int_equal(lifetime_due(&l, 11000, 7750), UINT64_MAX);
-    assert_int_equal(lifetime_step(&l, 0, 1), LIFETIME_WAIT);
+    (void)lifetime_record_refresh(&l, true, 1000);
+    assert_int_equal(lifetime_next_action(&l, 11000, 7700), LIFETIME_PUT);
+    assert_int_equal(lifetime_next_action(&l, 11000, 7750), LIFETIME_REMOVE);
+    l.last_refresh_at = 0;
+    assert_int_equal(lifetime_next_action(&l, 11000, 7750), LIFETIME_WAIT);
+    assert_int_equal(lifetime_next_action_at(&l, 11000, 7750), UINT64_MAX);
+    assert_int_equal(lifetime_next_action(&l, 0, 1), LIFETIME_WAIT);
 }
 
 static void announcements_become_rare(void **state)
 {
-    struct address_lifetime l = lifetime_of(10000);
+    struct address_lifetime l = lifetime_for_ttl(10000);
     uint32_t count = 0;
 
     (void)state;
-    for (uint64_t now = 1000; now < 61000; now = lifetime_due(&l, 100000, now)) {
-        count += lifetime_record_put(&l, now == 1000, now);
+    for (uint64_t now = 1000; now < 61000; now = lifetime_next_action_at(&l, 100000, now)) {
+        count += lifetime_record_refresh(&l, now == 1000, now);
         assert_true(now != 1050 || count == 2);
     }
     assert_int_equal(count, 13);
@@ -226,7 +229,7 @@ static uint64_t vetted(bool is_hand_over, uint64_t answers_ms, enum vacancy_step
 
 static void only_a_lasting_answer_refuses_the_address(void **state)
 {
-    const struct address_lifetime longest = lifetime_of(60000);
+    const struct address_lifetime longest = lifetime_for_ttl(60000);
     struct vacancy paused = vacancy_begin(false, false, WON_AT);
 
     (void)state;

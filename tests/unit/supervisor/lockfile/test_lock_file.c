@@ -77,7 +77,7 @@ static void expect_path(const char *path, const char *piece)
     char line[sizeof error.message + 1];
 
     (void)snprintf(line, sizeof line, "%s\n", error.message);
-    if (piece ? code >= 0 || error.status != 125 || !strstr(line, piece) : code != 0) {
+    if (piece ? code >= 0 || error.exit_status != 125 || !strstr(line, piece) : code != 0) {
         fail_msg("%s: expected '%s', got %d, '%s'", path, piece ? piece : "", code,
                  code ? error.message : "");
     }
@@ -105,7 +105,7 @@ static void the_command_line_repeats_addresses_and_units(void **state)
     assert_int_not_equal(parse("lock db --dry-run"), 0);
     assert_int_not_equal(parse("lock db --ready a --ready b true"), 0);
     assert_int_equal(parse("reset -c f"), 0);
-    assert_true(inv.set[OPT_CONFIG] && !inv.set[OPT_LOCK_FILE]);
+    assert_true(inv.given[OPT_CONFIG] && !inv.given[OPT_LOCK_FILE]);
 }
 
 static void reads_a_file_as_people_save_it(void **state)
@@ -119,16 +119,16 @@ static void reads_a_file_as_people_save_it(void **state)
     assert_string_equal(inv.addresses.text[1], "fd00::1%eth1");
     assert_int_equal(inv.units.count, 3);
     assert_string_equal(inv.units.text[1], "b.service");
-    assert_int_equal(inv.units.line[2], 5);
-    assert_int_equal(inv.line[OPT_UNIT], 4);
+    assert_int_equal(inv.units.file_line[2], 5);
+    assert_int_equal(inv.file_line[OPT_UNIT], 4);
     assert_int_equal(inv.number[OPT_CHECK_INTERVAL], 3000);
-    assert_true(inv.set[OPT_FORCE]);
+    assert_true(inv.given[OPT_FORCE]);
     assert_string_equal(inv.text[OPT_VALUE], "node #1");
     assert_string_equal(inv.text[OPT_SOCKET], "/run/a b");
     good("force = no\n");
-    assert_false(inv.set[OPT_FORCE]);
+    assert_false(inv.given[OPT_FORCE]);
     good("");
-    assert_false(inv.set[OPT_VIP]);
+    assert_false(inv.given[OPT_VIP]);
 }
 
 static void scripts_reach_the_shell(void **state)
@@ -165,16 +165,18 @@ static void the_command_line_wins(void **state)
     assert_int_equal(inv.number[OPT_TTL], 5000);
     assert_int_equal(inv.units.count, 1);
     assert_string_equal(inv.units.text[0], "x");
-    assert_false(inv.set[OPT_FORCE]);
+    assert_false(inv.given[OPT_FORCE]);
     assert_string_equal(inv.text[OPT_SOCKET], "/s");
 
     (void)ctl_fail(&error, -RD_EINVALID, "wrong");
-    error.status = 7;
-    assert_int_equal(lock_file_locate_error(&inv, inv.line[OPT_TTL], &error), -RD_EINVALID);
+    error.exit_status = 7;
+    assert_int_equal(lock_file_add_error_location(&inv, inv.file_line[OPT_TTL], &error),
+                     -RD_EINVALID);
     assert_string_equal(error.message, "wrong");
-    assert_int_equal(lock_file_locate_error(&inv, inv.addresses.line[0], &error), -RD_EINVALID);
+    assert_int_equal(lock_file_add_error_location(&inv, inv.addresses.file_line[0], &error),
+                     -RD_EINVALID);
     assert_string_equal(error.message, "f:5: wrong");
-    assert_int_equal(error.status, 7);
+    assert_int_equal(error.exit_status, 7);
 }
 
 static void errors_name_the_line(void **state)
@@ -256,7 +258,7 @@ static void each_key_says_what_a_reload_does(void **state)
         const bool is_no_key = *o == OPT_LOCK_FILE || *o == OPT_DRY_RUN || *o == OPT_CLEAN_UP ||
                                *o == OPT_RELOAD || *o == OPT_FREE_UNITS;
 
-        assert_int_equal(ctl_options[*o].key == KEY_NONE, is_no_key);
+        assert_int_equal(ctl_options[*o].reload_mode == KEY_NONE, is_no_key);
     }
 }
 

@@ -33,7 +33,7 @@ static void start(const char *script, uint64_t term_ms, uint64_t kill_ms, uint64
     static char sh[] = "sh", c[] = "-c";
     char text[512];
     char *argv[] = {sh, c, text, NULL};
-    struct spawn command = {.argv = argv, .terminal = on_terminal};
+    struct spawn command = {.argv = argv, .has_terminal = on_terminal};
     uint64_t now = mono_now_ms();
     struct guard_times times = {.term_at = now + term_ms, .kill_at = now + kill_ms};
     int output = dup(STDOUT_FILENO);
@@ -42,7 +42,7 @@ static void start(const char *script, uint64_t term_ms, uint64_t kill_ms, uint64
     assert_int_equal(pipe2(lines, O_CLOEXEC), 0);
     (void)fflush(stdout);
     assert_int_equal(dup2(lines[1], STDOUT_FILENO), STDOUT_FILENO);
-    (void)sigemptyset(&command.mask);
+    (void)sigemptyset(&command.signal_mask);
     assert_int_equal(guard_start(&command, &times, grace_ms, &guard), 0);
     assert_int_equal(dup2(output, STDOUT_FILENO), STDOUT_FILENO);
     (void)close(output);
@@ -56,7 +56,7 @@ static int until(enum guard_report_type wanted)
     uint64_t deadline = mono_now_ms() + GIVE_UP_MS;
 
     for (;;) {
-        int code = guard_next(&guard, &r);
+        int code = guard_next_report(&guard, &r);
         if (code == 1 && r.type == wanted) {
             return r.value;
         }
@@ -121,7 +121,7 @@ static void reports_a_program_that_cannot_run(void **state)
         struct spawn command = {.argv = argv};
         struct guard_times times = {.term_at = UINT64_MAX, .kill_at = UINT64_MAX};
         (void)snprintf(name, sizeof name, "%s", cases[i].name);
-        (void)sigemptyset(&command.mask);
+        (void)sigemptyset(&command.signal_mask);
         assert_int_equal(pipe2(lines, O_CLOEXEC), 0);
         (void)close(lines[1]);
         assert_int_equal(guard_start(&command, &times, LONG_MS, &guard), 0);
@@ -145,10 +145,10 @@ static void last_reports_are_received(void **state)
     guard_renew(&guard, &times);
     assert_int_equal(send(ends[1], &said, sizeof said, 0), sizeof said);
     assert_int_equal(close(ends[1]), 0);
-    assert_int_equal(guard_next(&guard, &heard), 1);
+    assert_int_equal(guard_next_report(&guard, &heard), 1);
     assert_int_equal(heard.type, GUARD_GONE);
     assert_int_equal(heard.value, 3);
-    assert_int_equal(guard_next(&guard, &heard), -EPIPE);
+    assert_int_equal(guard_next_report(&guard, &heard), -EPIPE);
     assert_int_equal(close(ends[0]), 0);
 }
 
@@ -158,7 +158,7 @@ static struct guard_report until_gone(void)
     struct guard_report r = {0};
     uint64_t deadline = mono_now_ms() + GIVE_UP_MS;
 
-    while (guard_next(&guard, &r) >= 0) {
+    while (guard_next_report(&guard, &r) >= 0) {
         assert_true(r.type != GUARD_NOT_RUN);
         assert_true(mono_now_ms() < deadline);
         (void)poll(&(struct pollfd){.fd = guard.fd, .events = POLLIN}, 1, 100);
@@ -223,13 +223,13 @@ static void stops_with_grace(void **state)
     (void)state;
     start("trap 'exit 9' TERM; echo r; while :; do sleep 0.01; done", LONG_MS, LONG_MS, LONG_MS);
     expect_ready();
-    guard_stop(&guard);
+    guard_stop_program(&guard);
     assert_int_equal(until(GUARD_GONE), 9);
     expect_nothing_left();
 
     start(STUBBORN, LONG_MS, LONG_MS, 50);
     expect_ready();
-    guard_stop(&guard);
+    guard_stop_program(&guard);
     (void)until(GUARD_KILLING);
     assert_int_equal(until(GUARD_GONE), 128 + SIGKILL);
     expect_nothing_left();
@@ -242,7 +242,7 @@ static void ends_stopped_processes(void **state)
           "kill -STOP $$; sleep 1000",
           LONG_MS, LONG_MS, LONG_MS);
     expect_ready();
-    guard_stop(&guard);
+    guard_stop_program(&guard);
     assert_int_equal(until(GUARD_GONE), 9);
     expect_nothing_left();
 }
@@ -265,7 +265,7 @@ static void terminates_descendants_outside_the_group(void **state)
     (void)state;
     start("trap : TERM; setsid sh -c 'echo r; exec sleep 1000'; exit 8", LONG_MS, LONG_MS, LONG_MS);
     expect_ready();
-    guard_stop(&guard);
+    guard_stop_program(&guard);
     assert_int_equal(until(GUARD_GONE), 8);
     expect_nothing_left();
 }
@@ -278,7 +278,7 @@ static void kills_a_chain_of_forks(void **state)
           "next $(($1 + 1)) & }; next 0; sleep 1000",
           LONG_MS, LONG_MS, 1);
     expect_ready();
-    guard_stop(&guard);
+    guard_stop_program(&guard);
     assert_int_equal(until_gone().type, GUARD_GONE);
     expect_nothing_left();
 }
@@ -294,7 +294,7 @@ static void finds_every_generation(void **state)
               "setsid sh -c \"$d\" sh $(($1 - 1)); :'; export d; sh -c \"$d\" sh 8; :",
               LONG_MS, LONG_MS, 1);
         expect_ready();
-        guard_stop(&guard);
+        guard_stop_program(&guard);
         (void)until_gone();
         expect_nothing_left();
     }

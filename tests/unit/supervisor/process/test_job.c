@@ -28,17 +28,17 @@ static void a_lease_that_ends_is_lost_although_the_guardian_hangs(void **state)
     struct job job = {0};
 
     (void)state;
-    (void)sigemptyset(&command.mask);
+    (void)sigemptyset(&command.signal_mask);
     deadline_init(&deadline, 1000);
-    deadline_asked(&deadline, now);
-    assert_int_equal(deadline_answered(&deadline, &leads, now), DEADLINE_BEGINS);
+    deadline_record_request(&deadline, now);
+    assert_int_equal(deadline_apply_answer(&deadline, &leads, now), DEADLINE_BEGINS);
     assert_int_equal(job_start(&job, &command, &deadline), 0);
     assert_int_equal(kill(job.guard.pid, SIGSTOP), 0);
-    job_turn(&job, now);
-    assert_false(job.has_expired || job.gone);
-    while (!job.gone) {
+    job_poll_guardian(&job, now);
+    assert_false(job.has_expired || job.all_processes_gone);
+    while (!job.all_processes_gone) {
         assert_true(mono_now_ms() < now + GIVE_UP_MS);
-        job_turn(&job, deadline.ends_at);
+        job_poll_guardian(&job, deadline.ends_at);
         (void)poll(NULL, 0, 2);
     }
     assert_true(job.has_expired && job.guardian_died);

@@ -84,12 +84,12 @@ static bool enforce_units(void *unused)
 {
     (void)unused;
     forbid_unlocked_memory();
-    _exit(gate_kill(dir) ? 0 : 1);
+    _exit(gate_close_and_kill_units(dir) ? 0 : 1);
 }
 
 static void run_guardian(bool (*enforcer)(void *arg))
 {
-    const struct spawn command = {.enforce = enforcer};
+    const struct spawn command = {.kill_at_deadline = enforcer};
     struct guard guard;
     int status;
 
@@ -119,7 +119,7 @@ static void so_does_the_guardian_of_units(void **state)
     assert_non_null(mkdtemp(dir));
     assert_int_equal(gate_write_file(dir, "cgroup.kill", &text), 0);
     buf_printf(&text, "/none\n%s\n", dir);
-    assert_int_equal(gate_list_cgroups(dir, &text), 0);
+    assert_int_equal(gate_write_cgroup_list(dir, &text), 0);
     run_guardian(enforce_units);
     assert_int_equal(gate_read_file(dir, "cgroup.kill", &killed), 0);
     assert_string_equal(buf_str(&killed), "1");

@@ -38,7 +38,7 @@ static const char *run(const struct runner_task *task)
 static void start_until_it_speaks(const struct runner_task *task)
 {
     runner_start(&r, task);
-    while (!runner_step(&r) && !r.lines[RUNNER_OUT].is_complete) {
+    while (!runner_step(&r) && !r.last_lines[RUNNER_OUT].is_complete) {
         runner_wait(&r, NULL, 0, UINT64_MAX);
     }
 }
@@ -54,7 +54,7 @@ static void await_end(void)
 /* Of the process whose id the script has printed. It is ended here. */
 static bool has_survived(void)
 {
-    const pid_t pid = (pid_t)strtol(r.lines[RUNNER_OUT].text, NULL, 10);
+    const pid_t pid = (pid_t)strtol(r.last_lines[RUNNER_OUT].text, NULL, 10);
     int status;
 
     assert_true(pid > 1);
@@ -97,7 +97,7 @@ static void gives_input_and_environment_and_keeps_all_output(void **state)
     struct buf text = BUF_INIT;
 
     (void)state;
-    (void)run(TASK(SHELL("cat; echo $A$HOME >&2"), .input = "a\n", .text = &text,
+    (void)run(TASK(SHELL("cat; echo $A$HOME >&2"), .input = "a\n", .captured_output = &text,
                    .environment = (char *[]){variable, NULL}));
     assert_string_equal(buf_str(&text), "a\nb\n");
     buf_done(&text);
@@ -111,29 +111,30 @@ static void says_why_it_cannot_start(void **state)
     assert_string_equal(run(TASK(SHELL(""), .program = "/nowhere")),
                         "it cannot be started: No such file or directory");
     (void)run(TASK(SHELL("echo too late"), .start_by = 1));
-    assert_int_equal(r.end.error, -ETIME);
+    assert_int_equal(r.result.error, -ETIME);
 
     assert_int_equal(getrlimit(RLIMIT_NOFILE, &usual), 0);
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){3, usual.rlim_max}), 0);
     runner_run(&r, TASK(SHELL("")));
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &usual), 0);
-    assert_int_equal(r.end.error, -EMFILE);
-    assert_int_equal(r.end.status, -1);
+    assert_int_equal(r.result.error, -EMFILE);
+    assert_int_equal(r.result.status, -1);
 }
 
 static void ends_a_script_at_its_limit(void **state)
 {
     (void)state;
-    for (enum runner_group group = 0; group <= RUNNER_SAME_GROUP; group++) {
-        assert_string_equal(run(TASK(SHELL("exec yes ''"), .limit_ms = 20, .group = group)),
-                            "it did not end within 20ms");
+    for (enum runner_process_group group = 0; group <= RUNNER_SAME_GROUP; group++) {
+        assert_string_equal(
+            run(TASK(SHELL("exec yes ''"), .limit_ms = 20, .process_group_mode = group)),
+            "it did not end within 20ms");
     }
     start_until_it_speaks(
-        TASK(SHELL("trap 'exit 7' TERM; echo; while :; do :; done"), .has_grace = true));
+        TASK(SHELL("trap 'exit 7' TERM; echo; while :; do :; done"), .sends_sigterm_first = true));
     runner_shorten_limit(&r, 0);
     await_end();
-    assert_true(r.end.is_late);
-    assert_int_equal(r.end.status, 7);
+    assert_true(r.result.has_timed_out);
+    assert_int_equal(r.result.status, 7);
 }
 
 static void kills_what_is_left_unless_it_is_spared(void **state)
@@ -143,27 +144,27 @@ static void kills_what_is_left_unless_it_is_spared(void **state)
     (void)state;
     (void)run(TASK(SHELL("sleep 600 & echo $!")));
     assert_false(has_survived());
-    (void)run(TASK(SHELL("sleep 600 & echo $!"), .spares_group = true));
+    (void)run(TASK(SHELL("sleep 600 & echo $!"), .keeps_process_group = true));
     assert_true(has_survived());
-    start_until_it_speaks(TASK(SHELL("sleep 600 & echo $!; wait"), .spares_group = true));
+    start_until_it_speaks(TASK(SHELL("sleep 600 & echo $!; wait"), .keeps_process_group = true));
     runner_finish(&r);
     assert_false(has_survived());
     (void)run(TASK(SHELL(daemon)));
     assert_true(has_survived());
-    (void)run(TASK(SHELL(daemon), .family = &family));
+    (void)run(TASK(SHELL(daemon), .descendants_to_kill = &family));
     assert_false(has_survived());
 }
 
 static void sets_the_signals(void **state)
 {
-    const sigset_t one = ctl_signals((const int[]){SIGUSR2, 0});
+    const sigset_t one = ctl_signal_set((const int[]){SIGUSR2, 0});
 
     (void)state;
-    assert_string_equal(run(TASK(SHELL("kill -USR2 $$"), .ignored = one)), "exit status 0");
+    assert_string_equal(run(TASK(SHELL("kill -USR2 $$"), .ignored_signals = one)), "exit status 0");
     (void)signal(SIGUSR2, SIG_IGN);
     (void)signal(SIGCHLD, SIG_IGN);
-    (void)run(TASK(SHELL("kill -USR2 $$"), .reset = one));
-    assert_int_equal(r.end.signal, SIGUSR2);
+    (void)run(TASK(SHELL("kill -USR2 $$"), .default_signals = one));
+    assert_int_equal(r.result.signal, SIGUSR2);
 }
 
 static void sees_the_end_without_a_pidfd(void **state)

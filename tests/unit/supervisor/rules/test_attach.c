@@ -27,17 +27,17 @@ static void take_event(const char *line, mono_ms now)
 
     if (has(line, "hold")) {
         facts = (struct attach_facts){.claim_until = UINT64_MAX};
-        attach_hold(&attach, now);
+        attach_on_lock_acquired(&attach, now);
     } else if (has(line, "release")) {
         facts = (struct attach_facts){0};
-        attach_release(&attach, now);
+        attach_on_lock_released(&attach, now);
     } else if (has(line, "retune")) {
         attach_set_rules(&attach, &rules, now);
     } else if (has(line, "facts")) {
         facts = (struct attach_facts){number(line, "claim=", facts.claim_until),
                                       has(line, "paused"), has(line, "served"),
-                                      number(line, "consultation=", facts.consultation),
-                                      number(line, "timeouts=", facts.timeouts)};
+                                      number(line, "consultation=", facts.consultation_number),
+                                      number(line, "timeouts=", facts.earlier_timeout_count)};
     } else if (has(line, "here") || has(line, "elsewhere")) {
         attach_record_answer(&attach, has(line, "here") ? ATTACH_HERE : ATTACH_ELSEWHERE, now);
     } else if (!has(line, "timer")) {
@@ -59,13 +59,13 @@ static void run_line(const char *line, const char *text, struct buf *right)
         return;
     }
     take_event(line, now);
-    const enum attach_call call = attach_step(&attach, &facts, now);
+    const enum attach_script_call call = attach_pick_next_call(&attach, &facts, now);
     buf_printf(right, " -> %s%s", verdicts[attach_evaluate(&attach, now)], calls[call]);
-    if (attach.consulted != facts.consultation) {
+    if (attach.answered_consultation != facts.consultation_number) {
         buf_put_str(right, ", consults");
     }
-    if (attach_due(&attach) != UINT64_MAX) {
-        buf_printf(right, ", due %" PRIu64, attach_due(&attach));
+    if (attach_next_step_at(&attach) != UINT64_MAX) {
+        buf_printf(right, ", due %" PRIu64, attach_next_step_at(&attach));
     }
 }
 

@@ -26,7 +26,7 @@ static enum check_plan_status check(char result)
     uint64_t at = check_plan_next_at(&plan);
 
     now = mono_later(at, now);
-    uint64_t limit = check_plan_run(&plan, now);
+    uint64_t limit = check_plan_begin_check(&plan, now);
     now = result == 'h' ? limit : now;
     return check_plan_record_result(&plan, result == 'y');
 }
@@ -73,7 +73,7 @@ static void a_check_that_began_in_the_start_period_does_not_count(void **state)
 {
     (void)state;
     begin(&(struct check_rules){
-        .interval_ms = 50, .timeout_ms = 900, .start_ms = 100, .failures = 1});
+        .interval_ms = 50, .timeout_ms = 900, .start_period_ms = 100, .failure_threshold = 1});
     assert_int_equal(check('h'), CHECK_STILL_STARTING);
     assert_int_equal(check('h'), CHECK_FAILED);
 }
@@ -81,7 +81,7 @@ static void a_check_that_began_in_the_start_period_does_not_count(void **state)
 static void without_a_start_period_the_first_check_waits_an_interval(void **state)
 {
     (void)state;
-    begin(&(struct check_rules){.interval_ms = 700, .timeout_ms = 100, .failures = 1});
+    begin(&(struct check_rules){.interval_ms = 700, .timeout_ms = 100, .failure_threshold = 1});
     assert_int_equal(check('n'), CHECK_FAILED);
     assert_int_equal(now - BEGAN, 700);
 }
@@ -104,7 +104,8 @@ static void the_time_of_failing_begins_between_the_last_success_and_the_first_fa
 {
     (void)state;
     for (uint64_t interval_ms = 200; interval_ms <= 6000; interval_ms *= 30) {
-        begin(&(struct check_rules){.interval_ms = interval_ms, .timeout_ms = 100, .failures = 3});
+        begin(&(struct check_rules){
+            .interval_ms = interval_ms, .timeout_ms = 100, .failure_threshold = 3});
         assert_int_equal(check('n'), CHECK_SUSPECT);
         assert_int_equal(check('y'), CHECK_GOOD);
         assert_int_equal(check_plan_failing_ms(&plan, now), 0);

@@ -22,8 +22,8 @@ static enum deadline_decision ask(uint64_t asked, uint64_t answered, bool leads,
 {
     struct deadline_answer a = {.is_leader = leads, .fence = fence, .remaining_ms = remaining};
 
-    deadline_asked(&d, asked);
-    return deadline_answered(&d, &a, answered);
+    deadline_record_request(&d, asked);
+    return deadline_apply_answer(&d, &a, answered);
 }
 
 static void counts_from_when_it_was_asked(void **state)
@@ -33,19 +33,19 @@ static void counts_from_when_it_was_asked(void **state)
     assert_int_equal(d.ends_at, 1400);
     assert_int_equal(deadline_kill_at(&d), 1360);
     assert_int_equal(deadline_term_at(&d), 1260);
-    assert_int_equal(deadline_due(&d), 1100);
+    assert_int_equal(deadline_next_request_at(&d), 1100);
 }
 
 static void asks_only_when_woken_while_it_does_not_lead(void **state)
 {
     (void)state;
-    assert_true(deadline_due(&d) == UINT64_MAX);
-    deadline_ask_now(&d);
-    assert_int_equal(deadline_due(&d), 0);
+    assert_true(deadline_next_request_at(&d) == UINT64_MAX);
+    deadline_renew_now(&d);
+    assert_int_equal(deadline_next_request_at(&d), 0);
     assert_int_equal(ask(1000, 1001, false, 6, 0), DEADLINE_NONE);
-    assert_true(deadline_due(&d) == UINT64_MAX);
+    assert_true(deadline_next_request_at(&d) == UINT64_MAX);
     assert_int_equal(ask(1000, 1001, true, 0, 300), DEADLINE_NONE); /* no fence, no leadership */
-    assert_true(deadline_due(&d) == UINT64_MAX);
+    assert_true(deadline_next_request_at(&d) == UINT64_MAX);
 }
 
 /* The program would get SIGTERM as soon as it starts. */
@@ -53,7 +53,7 @@ static void does_not_start_with_a_short_rest_of_a_lease(void **state)
 {
     (void)state;
     assert_int_equal(ask(1000, 1300, true, 7, 400), DEADLINE_NONE);
-    assert_int_equal(deadline_due(&d), 1305);
+    assert_int_equal(deadline_next_request_at(&d), 1305);
     assert_int_equal(d.fence, 0);
     assert_int_equal(ask(1305, 1306, true, 7, 8), DEADLINE_NONE);
     assert_int_equal(ask(1400, 1401, true, 7, 200), DEADLINE_BEGINS);
@@ -66,7 +66,7 @@ static void waits_for_a_claim_that_leaves_time_for_an_address(void **state)
     (void)state;
     d.min_claim_ms = 2500;
     assert_int_equal(ask(1000, 1501, true, 7, 3000), DEADLINE_NONE);
-    assert_int_equal(deadline_due(&d), 1750);
+    assert_int_equal(deadline_next_request_at(&d), 1750);
     assert_int_equal(ask(1750, 1760, true, 7, 3000), DEADLINE_BEGINS);
 }
 
@@ -80,7 +80,7 @@ static void continues_with_each_answer(void **state)
     assert_int_equal(ask(1175, 1176, true, 7, 100), DEADLINE_CONTINUES);
     assert_int_equal(d.ends_at, 1475); /* an earlier claim stays valid */
     assert_int_equal(deadline_margin_ms(&d), 40);
-    assert_int_equal(deadline_due(&d), 1200);
+    assert_int_equal(deadline_next_request_at(&d), 1200);
 }
 
 static void asks_at_intervals(void **state)
@@ -88,9 +88,9 @@ static void asks_at_intervals(void **state)
     (void)state;
     assert_int_equal(ask(1000, 1001, true, 7, 400), DEADLINE_BEGINS);
     assert_int_equal(ask(1100, 1390, true, 7, 400), DEADLINE_CONTINUES);
-    assert_int_equal(deadline_due(&d), 1395);
+    assert_int_equal(deadline_next_request_at(&d), 1395);
     assert_int_equal(ask(1395, 1396, true, 7, 4), DEADLINE_CONTINUES);
-    assert_int_equal(deadline_due(&d), 1401);
+    assert_int_equal(deadline_next_request_at(&d), 1401);
 }
 
 /* Only one question is open at a time. If something changes meanwhile, the next one follows at
@@ -99,13 +99,13 @@ static void is_woken_while_a_question_is_open(void **state)
 {
     (void)state;
     assert_int_equal(ask(1000, 1001, true, 7, 400), DEADLINE_BEGINS);
-    deadline_asked(&d, 1100);
-    assert_true(deadline_due(&d) == UINT64_MAX);
-    deadline_ask_now(&d);
-    assert_true(deadline_due(&d) == UINT64_MAX);
-    assert_int_equal(deadline_answered(&d, &(struct deadline_answer){true, 7, 400}, 1101),
+    deadline_record_request(&d, 1100);
+    assert_true(deadline_next_request_at(&d) == UINT64_MAX);
+    deadline_renew_now(&d);
+    assert_true(deadline_next_request_at(&d) == UINT64_MAX);
+    assert_int_equal(deadline_apply_answer(&d, &(struct deadline_answer){true, 7, 400}, 1101),
                      DEADLINE_CONTINUES);
-    assert_int_equal(deadline_due(&d), 0);
+    assert_int_equal(deadline_next_request_at(&d), 0);
 }
 
 static void is_lost(void **state)
@@ -115,17 +115,17 @@ static void is_lost(void **state)
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
         (void)begin(state);
         assert_int_equal(ask(1000, 1001, true, 7, 400), DEADLINE_BEGINS);
-        deadline_asked(&d, 1100);
-        assert_int_equal(deadline_answered(&d, &bad[i], 1101), DEADLINE_LOST);
-        assert_true(deadline_due(&d) == UINT64_MAX);
+        deadline_record_request(&d, 1100);
+        assert_int_equal(deadline_apply_answer(&d, &bad[i], 1101), DEADLINE_LOST);
+        assert_true(deadline_next_request_at(&d) == UINT64_MAX);
         assert_int_equal(d.ends_at, 1400); /* until then it may stop */
         assert_int_equal(ask(1200, 1201, true, 7, 400), DEADLINE_LOST);
     }
     (void)begin(state);
     assert_int_equal(ask(1000, 1001, true, 7, 400), DEADLINE_BEGINS);
-    deadline_lose(&d);
-    deadline_ask_now(&d);
-    assert_true(deadline_due(&d) == UINT64_MAX);
+    deadline_mark_claim_lost(&d);
+    deadline_renew_now(&d);
+    assert_true(deadline_next_request_at(&d) == UINT64_MAX);
 }
 
 static void small_and_large_leases(void **state)
@@ -148,7 +148,7 @@ static void a_new_question_is_no_silence(void **state)
     (void)state;
     assert_int_equal(ask(1000, 1001, true, 7, 400), DEADLINE_BEGINS);
     assert_int_equal(deadline_unanswered_ms(&d, 1260), 0);
-    deadline_asked(&d, 1254);
+    deadline_record_request(&d, 1254);
     assert_int_equal(deadline_unanswered_ms(&d, 1260), 0);
     assert_int_equal(deadline_unanswered_ms(&d, 1354), 100);
 }
@@ -157,9 +157,9 @@ static void a_skipped_answer_extends_nothing(void **state)
 {
     (void)state;
     assert_int_equal(ask(1000, 1001, true, 7, 400), DEADLINE_BEGINS);
-    deadline_asked(&d, 1100);
+    deadline_record_request(&d, 1100);
     deadline_skip_answer(&d);
-    assert_int_equal(deadline_due(&d), 0);
+    assert_int_equal(deadline_next_request_at(&d), 0);
     assert_int_equal(d.ends_at, 1400);
     assert_int_equal(ask(1200, 1201, true, 7, 400), DEADLINE_CONTINUES);
 }
@@ -168,11 +168,11 @@ static void a_contestant_renews_while_it_waits(void **state)
 {
     (void)state;
     assert_int_equal(ask(1000, 1001, false, 7, 400), DEADLINE_NONE);
-    deadline_keep_alive(&d, 400, 1001);
-    deadline_ask_by(&d, 1101);
-    assert_int_equal(deadline_due(&d), 1100);
-    deadline_ask_by(&d, 1050);
-    assert_int_equal(deadline_due(&d), 1050);
+    deadline_schedule_renewal(&d, 400, 1001);
+    deadline_renew_by(&d, 1101);
+    assert_int_equal(deadline_next_request_at(&d), 1100);
+    deadline_renew_by(&d, 1050);
+    assert_int_equal(deadline_next_request_at(&d), 1050);
     assert_int_equal(d.ends_at, 0);
 }
 

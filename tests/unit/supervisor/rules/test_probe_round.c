@@ -26,10 +26,10 @@ static void only_the_numbers_of_a_table_are_no_host(void **state)
 
         assert_int_equal(round_with(&h, 0), PROBE_ROUND_NO_HOST);
         assert_int_equal(round_with(&h, 1), PROBE_ROUND_UNCLEAR);
-        assert_true(h.has_unicast_probes && !h.pings);
+        assert_true(h.has_unicast_probes && !h.sends_ping);
         assert_int_equal(round_with(&h, answers),
                          is_table || !answers ? PROBE_ROUND_NO_HOST : PROBE_ROUND_HOST);
-        assert_int_equal(h.pings, is_table);
+        assert_int_equal(h.sends_ping, is_table);
     }
 }
 
@@ -40,7 +40,7 @@ static void a_table_does_not_hide_a_host(void **state)
     (void)state;
     probe_round_add_reply(&h, PROBE_REPLY_OWN, other_mac);
     assert_int_equal(round_with(&h, 0), PROBE_ROUND_UNCLEAR);
-    assert_true(h.pings);
+    assert_true(h.sends_ping);
     probe_round_add_reply(&h, PROBE_REPLY_OWN, other_mac);
     assert_int_equal(round_with(&h, 0), PROBE_ROUND_NO_HOST);
     assert_int_equal(round_with(&h, 1), PROBE_ROUND_UNCLEAR);

@@ -64,13 +64,13 @@ static void maybe_begin(struct world *w, mono_ms *until, uint32_t per_million)
     }
 }
 
-static void call_provider(struct world *w, struct host *h, enum attach_call call)
+static void call_provider(struct world *w, struct host *h, enum attach_script_call call)
 {
     const bool hangs = fault(w, 30000);
     const bool works = w->now >= w->down_until && w->now >= h->refused_until;
     const uint32_t self = (uint32_t)(h - w->hosts), slot = below(w, REQUESTS);
 
-    h->call_ends_at = w->now + (hangs ? attach_call_ms(&h->attach) : below(w, 500));
+    h->call_ends_at = w->now + (hangs ? attach_call_timeout_ms(&h->attach) : below(w, 500));
     h->answer = !works || hangs     ? ATTACH_NO_ANSWER
                 : w->routed == self ? ATTACH_HERE
                                     : ATTACH_ELSEWHERE;
@@ -87,7 +87,7 @@ static void call_provider(struct world *w, struct host *h, enum attach_call call
 
 static void end_call(struct world *w, struct host *h)
 {
-    if (h->attach.call == ATTACH_WHERE) {
+    if (h->attach.running_call == ATTACH_WHERE) {
         h->away_since = h->was_here ? w->now : h->away_since;
         h->was_heard = h->answer != ATTACH_NO_ANSWER;
         h->was_here = h->was_heard ? h->answer == ATTACH_HERE : h->was_here;
@@ -97,8 +97,8 @@ static void end_call(struct world *w, struct host *h)
 
 static void leave(struct world *w, struct host *h)
 {
-    if (h->attach.holds) {
-        attach_release(&h->attach, w->now);
+    if (h->attach.holds_lock) {
+        attach_on_lock_released(&h->attach, w->now);
     }
     w->holder = h == &w->hosts[w->holder] ? NOBODY : w->holder;
     h->claim_until = 0;
@@ -124,24 +124,24 @@ static void judge_holder(struct world *w, struct host *h, enum attach_status ver
 
 static void run_host(struct world *w, struct host *h)
 {
-    const bool holds = h->attach.holds, is_paused = w->now < w->paused_until;
+    const bool holds = h->attach.holds_lock, is_paused = w->now < w->paused_until;
     const bool is_served = !holds && w->holder != NOBODY && !w->is_starting;
 
     if (holds && w->now < h->claim_until) {
         h->claim_until = w->now + TTL_MS;
     }
-    if (h->attach.call && w->now >= h->call_ends_at) {
+    if (h->attach.running_call && w->now >= h->call_ends_at) {
         end_call(w, h);
     }
     h->away_since = is_paused || h->attach.facts.is_paused ? w->now : h->away_since;
     h->was_here &= !is_served; /* A7 */
     const struct attach_facts facts = {h->claim_until, is_paused, is_served, 0, 0};
-    const enum attach_call call = attach_step(&h->attach, &facts, w->now);
+    const enum attach_script_call call = attach_pick_next_call(&h->attach, &facts, w->now);
     if (call) {
         call_provider(w, h, call);
     }
     const enum attach_status verdict = attach_evaluate(&h->attach, w->now);
-    CHECK(w, attach_due(&h->attach) > w->now || verdict == ATTACH_FAILED);
+    CHECK(w, attach_next_step_at(&h->attach) > w->now || verdict == ATTACH_FAILED);
     if (holds) {
         judge_holder(w, h, verdict);
     } else {
@@ -156,9 +156,9 @@ static void strike_host(struct world *w, struct host *h)
     maybe_begin(w, &h->frozen_until, 500);
     if (fault(w, 1000)) { /* a restart, with the stored answer */
         leave(w, h);
-        attach_init(&h->attach, &w->rules, h->attach.is_here);
+        attach_init(&h->attach, &w->rules, h->attach.is_routed_here);
         h->was_heard = false;
-    } else if (h->attach.holds && fault(w, 3000)) {
+    } else if (h->attach.holds_lock && fault(w, 3000)) {
         leave(w, h);
     }
 }
@@ -177,7 +177,7 @@ static void grant(struct world *w)
         h->is_in_line = false;
         h->claim_until = w->now + TTL_MS;
         h->away_since = w->now;
-        attach_hold(&h->attach, w->now);
+        attach_on_lock_acquired(&h->attach, w->now);
     }
 }
 

@@ -5,8 +5,8 @@
  *      1500 answer hold-lock holds fence=7 remaining=3000 -> STARTING, start address ...
  *
  * On the left are a time and an event. On the right are a new phase and the effects. `timer` has to
- * come at supervisor_due(), unless it is `early` or `late`. With `status`, the role and the status
- * follow. */
+ * come at supervisor_next_timer_at(), unless it is `early` or `late`. With `status`, the role and
+ * the status follow. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -33,7 +33,10 @@ static const char *const endings[] = {"released", "died",          "check-failed
                                       "stopped",  "address-taken", "attach-timeout"};
 static const char *const kinds[] = {"program", "check", "address", "unit"};
 static const struct resource_traits traits[] = {
-    {0}, {.is_watched = true}, {.linger_ms = 2250}, {.survives_cgroup = true, .is_watched = true}};
+    {0},
+    {.is_health_monitored = true},
+    {.linger_ms = 2250},
+    {.survives_cgroup = true, .is_health_monitored = true}};
 
 static struct supervisor s;
 static const char *resources[SUPERVISOR_RESOURCES_MAX];
@@ -53,20 +56,20 @@ static uint32_t choice(const char *line, const char *const *words, size_t count)
 
 static void begin(const char *line)
 {
-    struct supervisor_settings settings = {.kind = has(line, "lock") ? &claim_of_lock
-                                                                     : &claim_of_leadership,
+    struct supervisor_settings settings = {.claim_kind = has(line, "lock") ? &claim_of_lock
+                                                                           : &claim_of_leadership,
                                            .ttl_ms = number(line, "ttl=", 0),
                                            .grace_ms = number(line, "grace=", 2000),
                                            .wait_ms = number(line, "wait=", UINT64_MAX),
                                            .tries_once = has(line, "once"),
-                                           .prefer_ms = 30000,
+                                           .preferred_delay_ms = 30000,
                                            .rejoins_queue = has(line, "stays"),
-                                           .follows_start = has(line, "follows"),
-                                           .consults = has(line, "consults"),
-                                           .has_ready = has(line, "ready"),
-                                           .check_age_ms = number(line, "doubt=", 0),
+                                           .polls_holder_start = has(line, "follows"),
+                                           .retests_before_move = has(line, "consults"),
+                                           .has_ready_script = has(line, "ready"),
+                                           .max_check_age_ms = number(line, "doubt=", 0),
                                            .has_cpu_quota = has(line, "quota"),
-                                           .has_priority = has(line, "priority"),
+                                           .has_high_cpu_priority = has(line, "priority"),
                                            .program = has(line, "no-cmd") ? NULL : "app",
                                            .socket = "the socket"};
 
@@ -83,12 +86,12 @@ static void begin(const char *line)
     supervisor_init(&s, &settings, EPOCH);
 }
 
-static struct fitness fitness_of(const char *line, const char *text)
+static struct host_fitness fitness_of(const char *line, const char *text)
 {
     if (text) {
-        return (struct fitness){.status = FITNESS_UNFIT, .why = text};
+        return (struct host_fitness){.status = FITNESS_UNFIT, .why = text};
     }
-    return (struct fitness){.status = has(line, "unknown") ? FITNESS_UNKNOWN : FITNESS_FIT};
+    return (struct host_fitness){.status = has(line, "unknown") ? FITNESS_UNKNOWN : FITNESS_FIT};
 }
 
 static struct supervisor_event event_of(const char *line, const char *text)
@@ -100,82 +103,83 @@ static struct supervisor_event event_of(const char *line, const char *text)
 
     return (struct supervisor_event){
         .type = choice(line, events, COUNT(events)),
-        .resource = choice(line, resources, s.settings.resources_count),
+        .resource_index = choice(line, resources, s.settings.resources_count),
         .stalled_ms = number(line, "stalled=", 0),
         .signal = 15,
         .fitness = fitness_of(line, text),
         .reload = {number(line, "grace=", 2000), number(line, "doubt=", 0), has(line, "consults"),
                    has(line, "ready"), has(line, "value"), 0, false},
         .check_error = has(line, "doubtful") ? "the check fails" : NULL,
-        .leftover = has(line, "leftover") ? text : NULL,
-        .has_passed = has(line, "passed"),
-        .has_failed = has(line, "for-good"),
-        .consulted = number(line, "consulted=", 0),
-        .began = EPOCH + number(line, "began=", 0),
+        .stuck_unit_text = has(line, "leftover") ? text : NULL,
+        .has_check_passed = has(line, "passed"),
+        .has_check_failed = has(line, "for-good"),
+        .answered_consultation = number(line, "consulted=", 0),
+        .check_started_at = EPOCH + number(line, "began=", 0),
         .is_starting = has(line, "starting"),
         .prints_own_messages = has(line, "told"),
         .was_killed = has(line, "killed"),
-        .is_recorded = has(line, "recorded"),
-        .trouble = {.code = code,
-                    .status = (int)number(line, "status=", 0),
-                    .is_transient = has(line, "passing"),
-                    .text = text,
-                    .ending = choice(line, endings, COUNT(endings))},
-        .answer = {.to = choice(line, queries, COUNT(queries)),
+        .is_exit_recorded = has(line, "recorded"),
+        .error = {.code = code,
+                  .exit_status = (int)number(line, "status=", 0),
+                  .is_transient = has(line, "passing"),
+                  .text = text,
+                  .release_cause = choice(line, endings, COUNT(endings))},
+        .answer = {.query_type = choice(line, queries, COUNT(queries)),
                    .has_more = has(line, "more"),
                    .lease = number(line, "lease=", 0),
                    .ttl_ms = number(line, "ttl=", 0),
                    .revision = number(line, "revision=", 0),
-                   .holds = has(line, "holds"),
+                   .holds_claim = has(line, "holds"),
                    .fence = number(line, "fence=", 0),
                    .remaining_ms = number(line, "remaining=", 0),
                    .cluster_id = has(line, "other-cluster") ? "b" : "a",
-                   .where = text ? text : "a host has it",
-                   .is_asked = has(line, "asked"),
-                   .is_duplicate = has(line, "duplicate"),
-                   .stop_limit = has(line, "limited") ? "the timeout" : NULL,
-                   .is_awaited = has(line, "awaited"),
+                   .holder_description = text ? text : "a host has it",
+                   .is_asked_to_step_down = has(line, "asked"),
+                   .is_duplicate_exec = has(line, "duplicate"),
+                   .grace_limit_setting = has(line, "limited") ? "the timeout" : NULL,
+                   .is_start_awaited = has(line, "awaited"),
                    .is_drained = has(line, "drained"),
-                   .pause = has(line, "paused-here") ? "it is paused here"
-                            : has(line, "paused")    ? "it is paused"
-                                                     : NULL,
+                   .pause_description = has(line, "paused-here") ? "it is paused here"
+                                        : has(line, "paused")    ? "it is paused"
+                                                                 : NULL,
                    .is_paused_here = has(line, "paused-here"),
                    .has_better_candidate = has(line, "outdone"),
                    .is_last_resort = has(line, "last-resort"),
                    .is_preferred = has(line, "preferred"),
-                   .failures = number(line, "failures=", 0),
-                   .choice = number(line, "choice=", 0),
+                   .failures_on_member = number(line, "failures=", 0),
+                   .planned_move_id = number(line, "choice=", 0),
                    .is_evicted = has(line, "evicted")}};
 }
 
 /* ---- The right side ---- */
 
-static void put_query(const struct query *q, struct buf *out)
+static void put_query(const struct raftd_query *q, struct buf *out)
 {
     buf_printf(out, "send %s%s%s", queries[q->type], q->binds_to_cgroup ? " group" : "",
-               q->runs ? " runs" : "");
-    buf_printf(out, "%s%s%s%s", q->stops ? " stops" : "", q->is_check_failing ? " doubtful" : "",
-               q->is_proven ? " proven" : "", q->is_stuck ? " stuck" : "");
-    buf_printf(out, "%s%s%s", q->is_tried ? " tried" : "", q->is_failing ? " failing" : "",
-               q->has_paused ? " paused" : "");
+               q->is_service_ready ? " runs" : "");
+    buf_printf(out, "%s%s%s%s", q->is_stopping ? " stops" : "",
+               q->is_check_failing ? " doubtful" : "", q->has_passed_as_standby ? " proven" : "",
+               q->is_stop_stuck ? " stuck" : "");
+    buf_printf(out, "%s%s%s", q->has_failed_as_holder ? " tried" : "",
+               q->is_failing_last_resort ? " failing" : "", q->is_holder_paused ? " paused" : "");
     buf_put_str(out, q->has_failed_check ? " check-failed" : q->has_failed ? " failed" : "");
-    if (q->why && q->why[0]) {
-        buf_printf(out, " '%s'", q->why);
+    if (q->why_not_ready && q->why_not_ready[0]) {
+        buf_printf(out, " '%s'", q->why_not_ready);
     }
-    if (q->confirms) {
-        buf_printf(out, " confirms=%" PRIu64, q->confirms);
+    if (q->confirmed_move_id) {
+        buf_printf(out, " confirms=%" PRIu64, q->confirmed_move_id);
     }
     if (q->fence) {
         buf_printf(out, " fence=%" PRIu64, q->fence);
     }
-    if (q->type == QUERY_MOVE_LOCK || (s.tenure.alarm_lease && q->lease)) {
+    if (q->type == QUERY_MOVE_LOCK || (s.tenure.stuck_alarm_lease && q->lease)) {
         buf_printf(out, " lease=%" PRIu64, q->lease);
     }
     if (q->linger_ms) {
         buf_printf(out, " linger=%" PRIu32, q->linger_ms);
     }
     if (q->type == QUERY_REMOVE_LEASE || q->type == QUERY_RELEASE) {
-        buf_printf(out, " %s", endings[q->ending]);
+        buf_printf(out, " %s", endings[q->release_cause]);
     }
     buf_put_str(out, q->was_killed ? " killed" : "");
     if (q->only_if_revision) {
@@ -194,7 +198,7 @@ static void put_effect(const struct effect *e, const struct supervisor_effects *
     if (e->type == EFFECT_SEND) {
         put_query(&e->query, out);
     } else if (e->type == EFFECT_START || e->type == EFFECT_STOP) {
-        buf_put_str(out, resources[e->resource]);
+        buf_put_str(out, resources[e->resource_index]);
     } else if (e->type == EFFECT_PAUSE) {
         buf_put_str(out, s.tenure.is_paused ? "pause" : "resume");
     } else if (e->type == EFFECT_NOTE || e->type == EFFECT_WARNING) {
@@ -210,9 +214,9 @@ static void step(const char *line, const char *text, struct buf *out)
 {
     static struct supervisor_effects effects;
     const struct supervisor_event event = event_of(line, text);
-    const mono_ms now = EPOCH + strtoull(line, NULL, 10), due = supervisor_due(&s);
-    const enum phase before = s.phase;
-    const uint64_t consultation = s.consultation;
+    const mono_ms now = EPOCH + strtoull(line, NULL, 10), due = supervisor_next_timer_at(&s);
+    const enum supervisor_phase before = s.phase;
+    const uint64_t consultation = s.consultation_number;
     const char *comma = " -> ";
 
     if (event.type == EVENT_TIMER && !(has(line, "early")  ? now < due
@@ -229,13 +233,13 @@ static void step(const char *line, const char *text, struct buf *out)
         buf_put_str(out, comma);
         put_effect(&effects.items[i], &effects, out);
     }
-    if (s.consultation != consultation) {
-        buf_printf(out, "%sconsultation %" PRIu64, comma, s.consultation);
+    if (s.consultation_number != consultation) {
+        buf_printf(out, "%sconsultation %" PRIu64, comma, s.consultation_number);
         comma = ", ";
     }
     if (has(line, "status")) {
         char status[256];
-        const char *role = supervisor_role(&s);
+        const char *role = supervisor_keepalived_role(&s);
 
         supervisor_describe(&s, status, sizeof status);
         buf_printf(out, "%s[%s] %s", comma, role ? role : "", status);

@@ -70,7 +70,7 @@ static struct unit_event event_of(const char *line, const char *text)
     for (size_t i = 0; i < COUNT(events); i++) {
         event = has(line, events[i].word) ? events[i].event : event;
     }
-    event.text = text ? text : "";
+    event.output = text ? text : "";
     return event;
 }
 
@@ -111,7 +111,7 @@ static void run_event(const char *line, const char *text, struct buf *right)
     buf_put_str(right, buf_str(&w.story));
     buf_done(&w.story);
     if (has(line, "fitness")) {
-        const struct fitness f = unit_report_fitness(&w.report, w.now);
+        const struct host_fitness f = unit_report_fitness(&w.report, w.now);
 
         buf_printf(right, "%s[%s%s]", right->size ? ", " : " -> ", verdicts[f.status],
                    f.why ? f.why : "");
@@ -123,9 +123,9 @@ static void run_line(const char *line, const char *text, struct buf *right)
     if (has(line, "lock")) {
         const struct unit_machine_settings settings = {
             .grace_ms = number(line, "grace=", 90000),
-            .start_ms = number(line, "check-start=", 0),
+            .start_timeout_ms = number(line, "check-start=", 0),
             .kills_mount_users = has(line, "force-unmount"),
-            .is_dry = has(line, "dry-run"),
+            .is_dry_run = has(line, "dry-run"),
             .overrides.needs_no_barrier = has(line, "barrier=none")};
 
         world_begin(&w, &settings, has(line, "leftovers"));
@@ -159,7 +159,7 @@ static bool ends_with_a_named_unit(const struct model *m)
             const size_t unit = i / COUNT(relations);
             const char *other = world_get(&w.units[unit], relations[i % COUNT(relations)]);
 
-            ends[unit] |= unit < w.agenda.group.named ||
+            ends[unit] |= unit < w.agenda.group.named_count ||
                           (*other && !unit_name_has_suffix(names[unit], ".target") &&
                            ends[world_unit(&w, other) - w.units]);
         }
@@ -170,7 +170,7 @@ static bool ends_with_a_named_unit(const struct model *m)
 /* U6 and U10. */
 static void check_report(void)
 {
-    if (w.report.news != UNIT_REPORT_DOWN) {
+    if (w.report.type != UNIT_REPORT_DOWN) {
         return;
     }
     assert_false(w.is_open || w.is_claimed);
@@ -212,9 +212,9 @@ static void disturb(bool *holds)
                                           "-slow", "busy",    "-busy", "leaves"};
     const uint64_t kind = prng_range(&prng, 0, 12);
     struct unit_event event = {.type = kind == 0 ? UNIT_EVENT_RELOADED : UNIT_EVENT_TIMER,
-                               .text = ""};
+                               .output = ""};
 
-    if (kind <= 3 && kind > 0 && (*holds || w.report.news == UNIT_REPORT_FIT)) {
+    if (kind <= 3 && kind > 0 && (*holds || w.report.type == UNIT_REPORT_FIT)) {
         event.type = UNIT_EVENT_COMMAND;
         event.command = !*holds     ? UNIT_COMMAND_START
                         : kind == 1 ? UNIT_COMMAND_KILL
@@ -223,9 +223,9 @@ static void disturb(bool *holds)
     } else if (kind == 4) {
         w.hangs = !w.hangs && prng_range(&prng, 0, 2);
         w.refuses = !w.refuses && prng_range(&prng, 0, 2);
-    } else if (kind == 5 && w.agenda.action) {
+    } else if (kind == 5 && w.agenda.running_action) {
         event.type = UNIT_EVENT_ACTED;
-        event.has_failed = w.agenda.action >= UNIT_ACTION_START;
+        event.has_failed = w.agenda.running_action >= UNIT_ACTION_START;
     } else {
         struct model *m = world_unit(&w, PICK(names));
         const size_t change = prng_range(&prng, 0, COUNT(changes));

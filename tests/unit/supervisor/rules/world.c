@@ -81,7 +81,7 @@ static bool start(struct world *w, struct model *m)
 {
     bool passes = w->is_open && !world_get(m, "skips")[0];
 
-    for (uint32_t i = 0; i < w->agenda.group.named; i++) {
+    for (uint32_t i = 0; i < w->agenda.group.named_count; i++) {
         const struct model *needed = world_unit(w, w->agenda.group.slots[i].name);
 
         passes &= !(m->needs >> i & 1) || strcmp(world_get(needed, "ActiveState"), "active") == 0;
@@ -192,22 +192,23 @@ static void say_picked(struct world *w, const char *verb)
 {
     say(w, verb);
     UNIT_GROUP_EACH (&w->agenda.group, s) {
-        buf_printf(&w->story, "%s%s", s->is_picked ? " " : "", s->is_picked ? s->unit.id : "");
+        buf_printf(&w->story, "%s%s", s->is_action_target ? " " : "",
+                   s->is_action_target ? s->unit.id : "");
     }
 }
 
 static void take_report(struct world *w, const struct unit_report *r)
 {
     static const char *const words[] = {"FIT", "UNFIT", "UP", "FAILED", "STOPS", "STUCK", "DOWN"};
-    const bool is_new = r->news != w->report.news || strcmp(r->why, w->report.why) != 0 ||
+    const bool is_new = r->type != w->report.type || strcmp(r->why, w->report.why) != 0 ||
                         r->is_paused != w->report.is_paused ||
-                        (r->restarts && !w->report.restarts && !r->why[0]);
+                        (r->is_restarting && !w->report.is_restarting && !r->why[0]);
 
     w->report = *r;
-    if (is_new && r->news != UNIT_REPORT_STOPPING && (r->news != UNIT_REPORT_UNFIT || r->why[0])) {
-        say(w, r->is_paused ? "PAUSED" : words[r->news]);
+    if (is_new && r->type != UNIT_REPORT_STOPPING && (r->type != UNIT_REPORT_UNFIT || r->why[0])) {
+        say(w, r->is_paused ? "PAUSED" : words[r->type]);
         buf_printf(&w->story, "%s%s%s%s%s%s", r->is_stuck ? " stuck" : "",
-                   r->restarts ? " restarts" : "", r->was_stopped ? " stopped" : "",
+                   r->is_restarting ? " restarts" : "", r->was_stopped ? " stopped" : "",
                    r->why[0] ? " '" : "", r->why, r->why[0] ? "'" : "");
     }
     if (w->on_report) {
@@ -230,21 +231,21 @@ static void seek(struct world *w)
 static bool write_order(struct world *w, const struct unit_slot *s)
 {
     const struct unit_group *t = &w->agenda.group;
-    const uint32_t order = 2 * s->after + t->precedes_lock;
+    const uint32_t order = 2 * s->gate_after_mask + t->is_before_lock_service;
     struct model *m = world_unit(w, s->unit.id);
 
-    if (order == m->order || !s->is_picked) {
+    if (order == m->order || !s->is_action_target) {
         return false;
     }
     m->order = order;
     say(w, m->name);
-    for (uint32_t i = 0; i < t->named; i++) {
-        const bool is_after = s->after >> i & 1;
+    for (uint32_t i = 0; i < t->named_count; i++) {
+        const bool is_after = s->gate_after_mask >> i & 1;
 
         buf_printf(&w->story, "%s%s", is_after ? " after " : "",
                    is_after ? t->slots[i].unit.id : "");
     }
-    buf_put_str(&w->story, t->precedes_lock ? " before the lock" : "");
+    buf_put_str(&w->story, t->is_before_lock_service ? " before the lock" : "");
     return true;
 }
 
@@ -253,25 +254,26 @@ static void write_gates(struct world *w, struct unit_event *out)
     const struct unit_group *t = &w->agenda.group;
 
     out->has_failed = w->is_read_only;
-    out->text = "cannot write the gate";
+    out->output = "cannot write the gate";
     for (struct model *m = w->units; !w->is_read_only && m < w->units + w->count; m++) {
         const struct unit_slot *s = unit_group_find(t, m->name);
-        const char *gate = !s || !unit_slot_needs_gate(s) ? NULL
-                           : unit_group_is_named(t, s)    ? GATE_OF_NAMED
-                                                          : GATE_OF_COMPANION;
+        const char *gate = !s || !unit_slot_needs_gate(s)   ? NULL
+                           : unit_group_is_configured(t, s) ? GATE_OF_NAMED
+                                                            : GATE_OF_COMPANION;
 
-        m->needs = gate && s->is_picked ? s->needs : m->needs;
-        if (!gate == !m->gate || (gate ? !s->is_picked : !unit_machine_knows_group(&w->agenda))) {
+        m->needs = gate && s->is_action_target ? s->prerequisite_mask : m->needs;
+        if (!gate == !m->gate ||
+            (gate ? !s->is_action_target : !unit_machine_found_all_units(&w->agenda))) {
             continue;
         }
         m->gate = gate;
-        out->has_changed = true;
-        say(w, !gate ? "free " : s->is_handler ? "gate the handler " : "gate ");
+        out->have_gates_changed = true;
+        say(w, !gate ? "free " : s->is_failure_handler ? "gate the handler " : "gate ");
         buf_put_str(&w->story, m->name);
     }
-    for (uint32_t i = 0; !w->is_read_only && i < t->named && unit_machine_knows_group(&w->agenda);
-         i++) {
-        out->has_changed |= write_order(w, &t->slots[i]);
+    for (uint32_t i = 0;
+         !w->is_read_only && i < t->named_count && unit_machine_found_all_units(&w->agenda); i++) {
+        out->have_gates_changed |= write_order(w, &t->slots[i]);
     }
 }
 
@@ -297,7 +299,7 @@ static bool start_or_stop(struct world *w, enum unit_action chore, struct unit_e
     bool ends = true;
 
     UNIT_GROUP_EACH (&w->agenda.group, s) {
-        struct model *m = s->is_picked ? world_unit(w, s->unit.id) : NULL;
+        struct model *m = s->is_action_target ? world_unit(w, s->unit.id) : NULL;
         const bool is_slow = m && world_get(m, "slow")[0];
 
         if (m && chore != UNIT_ACTION_STOP && start(w, m)) {
@@ -320,7 +322,7 @@ static const struct model *first_picked(struct world *w)
 {
     const struct unit_slot *s = w->agenda.group.slots;
 
-    while (!s->is_picked) {
+    while (!s->is_action_target) {
         s++;
     }
     return world_unit(w, s->unit.id);
@@ -336,13 +338,13 @@ static bool act(struct world *w, enum unit_action chore, struct unit_event *out,
     } else if (chore == UNIT_ACTION_OPEN_GATES) {
         w->is_open = w->is_claimed = true;
     } else if (chore >= UNIT_ACTION_NAME_USERS) {
-        out->text = "process 7";
+        out->output = "process 7";
     } else if (chore == UNIT_ACTION_LIST_EARLIER) {
         buf_printf(text, "%s\n%s\n", first_picked(w)->name, world_get(first_picked(w), "earlier"));
         for (char *comma; (comma = memchr(text->data, ',', text->size));) {
             *comma = '\n';
         }
-        out->text = buf_str(text);
+        out->output = buf_str(text);
     } else if (chore == UNIT_ACTION_RELOAD) {
         for (struct model *m = w->units; m < w->units + w->count; m++) {
             m->loaded_gate = m->gate;
@@ -360,7 +362,8 @@ static void kill_processes(struct world *w, enum unit_action chore)
     for (struct model *m = w->units; m < w->units + w->count; m++) {
         const struct unit_slot *s = unit_group_find(&w->agenda.group, m->name);
 
-        if (m->has_processes && (chore == UNIT_ACTION_KILL ? m->is_listed : s && s->is_picked)) {
+        if (m->has_processes &&
+            (chore == UNIT_ACTION_KILL ? m->is_listed : s && s->is_action_target)) {
             say(w, "kill ");
             buf_put_str(&w->story, m->name);
             m->has_processes = false;
@@ -379,7 +382,7 @@ static void do_chore(struct world *w, enum unit_action chore, const struct unit_
         [UNIT_ACTION_KILL_USERS] = "kill the users of"};
 
     w->looks |= chore == UNIT_ACTION_POLL;
-    w->acts |= chore == w->agenda.action;
+    w->acts |= chore == w->agenda.running_action;
     if (verbs[chore]) {
         say_picked(w, verbs[chore]);
     } else if (chore == UNIT_ACTION_OPEN_GATES || chore == UNIT_ACTION_RELOAD) {
@@ -417,7 +420,7 @@ static uint32_t step(struct world *w, const struct unit_event *event)
     }
     unit_machine_step(&w->agenda, w->now, &seen, &chores);
     w->looks &= w->agenda.is_polling;
-    w->acts &= w->agenda.action != UNIT_ACTION_NONE;
+    w->acts &= w->agenda.running_action != UNIT_ACTION_NONE;
     for (uint32_t i = 0; i < chores.count; i++) {
         do_chore(w, chores.items[i], &chores);
     }
@@ -431,8 +434,8 @@ static bool take_turn(struct world *w)
         [UNIT_ACTION_LIST_EARLIER] = true, [UNIT_ACTION_RELOAD] = true,
         [UNIT_ACTION_RESET_FAILED] = true, [UNIT_ACTION_START] = true,
         [UNIT_ACTION_LAUNCH] = true,       [UNIT_ACTION_STOP] = true};
-    const enum unit_action action = w->agenda.action;
-    struct unit_event event = {.type = UNIT_EVENT_TIMER, .text = ""};
+    const enum unit_action action = w->agenda.running_action;
+    struct unit_event event = {.type = UNIT_EVENT_TIMER, .output = ""};
     struct buf text = BUF_INIT;
 
     if (unit_machine_is_gate_open(&w->agenda) && !w->is_claimed &&
@@ -449,7 +452,7 @@ static bool take_turn(struct world *w)
         }
         w->looks = false;
         event = (struct unit_event){.type = UNIT_EVENT_POLLED, .has_failed = w->refuses};
-        event.text = w->refuses ? "Failed to connect to bus" : buf_str(&text);
+        event.output = w->refuses ? "Failed to connect to bus" : buf_str(&text);
     }
     const bool goes_on = step(w, &event) || event.type != UNIT_EVENT_TIMER;
     buf_done(&text);
@@ -464,7 +467,7 @@ static void settle(struct world *w)
     for (uint32_t steps = 0; take_turn(w) || (w->looks && !w->hangs); steps++) {
         rd_assert(steps < STEPS_MAX);
     }
-    rd_assert(unit_machine_due(&w->agenda, w->now) > w->now);
+    rd_assert(unit_machine_next_timer_at(&w->agenda, w->now) > w->now);
 }
 
 void world_tell(struct world *w, const struct unit_event *event)
@@ -475,7 +478,8 @@ void world_tell(struct world *w, const struct unit_event *event)
 
 void world_run_until(struct world *w, mono_ms until)
 {
-    for (mono_ms due; (due = mono_later(unit_machine_due(&w->agenda, w->now), w->now)) < until;) {
+    for (mono_ms due;
+         (due = mono_later(unit_machine_next_timer_at(&w->agenda, w->now), w->now)) < until;) {
         w->now = due;
         settle(w);
     }
@@ -488,8 +492,8 @@ void world_begin(struct world *w, const struct unit_machine_settings *settings, 
     memset(w, 0, offsetof(struct world, agenda.group.slots));
     memset(&w->now, 0, sizeof *w - offsetof(struct world, now));
     w->now = w->told_at = WORLD_EPOCH;
-    w->report =
-        (struct unit_report){.news = UNIT_REPORT_UNFIT, .until = w->now + UNIT_FIRST_REPORT_MS};
-    w->agenda.group.host = (struct unit_host){.lock = "m", .root = ""};
+    w->report = (struct unit_report){.type = UNIT_REPORT_UNFIT,
+                                     .valid_until = w->now + UNIT_FIRST_REPORT_MS};
+    w->agenda.group.host = (struct unit_host){.lock_name = "m", .root_cgroup = ""};
     unit_machine_init(&w->agenda, settings, has_leftovers);
 }

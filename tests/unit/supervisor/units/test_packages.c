@@ -26,7 +26,7 @@ static struct unit_group team;
 
 static void put(const char *name, const char *text)
 {
-    struct gate_path path = gate_path_of(root, name);
+    struct gate_path path = gate_join_path(root, name);
 
     for (char *end = path.text + strlen(root); (end = strchr(end + 1, '/'));) {
         *end = 0;
@@ -41,14 +41,14 @@ static void put(const char *name, const char *text)
 static int lock(const char *name, short type)
 {
     put(name, "");
-    const int fd = open(gate_path_of(root, name).text, O_RDWR | O_CLOEXEC);
+    const int fd = open(gate_join_path(root, name).text, O_RDWR | O_CLOEXEC);
     assert_int_equal(fcntl(fd, F_OFD_SETLK, &(struct flock){.l_type = type}), 0);
     return fd;
 }
 
 static enum installation_kind kind_for(const char *unit)
 {
-    team.named = team.count = 1;
+    team.named_count = team.count = 1;
     team.slots[0].is_guarded = true;
     (void)snprintf(team.slots[0].unit.id, UNIT_NAME_SIZE, "%s", unit);
     return packages_poll(&packages, &team).kind;
@@ -128,7 +128,7 @@ static void test_rpm_and_pacman(void **state)
     put("var/lib/pacman/db.lck", "");
     assert_int_equal(kind_for("a.service"), INSTALLATION_OF_UNKNOWN);
     assert_int_equal(
-        utimensat(AT_FDCWD, gate_path_of(root, "var/lib/pacman/db.lck").text, long_ago, 0), 0);
+        utimensat(AT_FDCWD, gate_join_path(root, "var/lib/pacman/db.lck").text, long_ago, 0), 0);
     assert_int_equal(kind_for("a.service"), INSTALLATION_NONE);
 }
 
@@ -138,8 +138,8 @@ static void test_a_path_that_is_too_long_names_no_file(void **state)
     struct gate_path dir = {0};
 
     memset(dir.text, 'd', sizeof dir.text - sizeof "/a");
-    assert_int_equal(strlen(gate_path_of(dir.text, "a").text), sizeof dir.text - 1);
-    assert_string_equal(gate_path_of(dir.text, "ab").text, "");
+    assert_int_equal(strlen(gate_join_path(dir.text, "a").text), sizeof dir.text - 1);
+    assert_string_equal(gate_join_path(dir.text, "ab").text, "");
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)

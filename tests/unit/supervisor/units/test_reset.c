@@ -41,7 +41,7 @@ static bool has(const char *name, const char *text)
 static bool resets_at(const struct host_reset *reset, mono_ms now)
 {
     shell(": >proc/sysrq-trigger");
-    reset_after_kill(reset, now);
+    reset_reboot_host_if_due(reset, now);
     return has("proc/sysrq-trigger", "b");
 }
 
@@ -52,8 +52,8 @@ static int set_up(void **state)
     assert_non_null(mkdtemp(root));
     shell("mkdir -p dev proc/self/ns && touch dev/kmsg proc/sysrq-trigger");
     assert_int_equal(reset_open(&r, root, root, "db"), 0);
-    assert_ptr_equal(strstr(r.trigger, root), r.trigger);
-    r.timer->after_ms = AFTER_MS;
+    assert_ptr_equal(strstr(r.sysrq_trigger_path, root), r.sysrq_trigger_path);
+    r.timer->reset_delay_ms = AFTER_MS;
     reset_timer_arm(r.timer);
     return 0;
 }
@@ -91,7 +91,7 @@ static void no_reset_follows_a_proof(void **state)
 static void no_reset_comes_without_the_key(void **state)
 {
     (void)state;
-    r.timer->after_ms = 0;
+    r.timer->reset_delay_ms = 0;
     assert_false(resets_at(&r, KILL_AT));
     assert_false(resets_at(&r, KILL_AT + AFTER_MS));
     assert_int_equal(reset_timer_due(r.timer, KILL_AT), UINT64_MAX);
@@ -120,7 +120,7 @@ static void a_host_that_cannot_reset_refuses_the_key(void **state)
     shell("touch proc/sysrq-trigger proc/self/ns/pid");
     assert_int_equal(reset_check_host(root, &e), -RD_EINVALID);
     assert_non_null(strstr(e.message, "in a container"));
-    assert_int_equal(reset_open(&other, root, gate_path_of(root, "absent").text, "db"), -ENOENT);
+    assert_int_equal(reset_open(&other, root, gate_join_path(root, "absent").text, "db"), -ENOENT);
 }
 
 int main(void)

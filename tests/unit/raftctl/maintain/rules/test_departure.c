@@ -8,27 +8,27 @@
 #include "raftctl/maintain/rules/departure.h"
 
 struct world {
-    struct departure d;
-    struct departure_facts f;
+    struct lock_move_progress d;
+    struct lock_move_facts f;
 };
 
-#define NEXT(w, state) assert_int_equal(departure_next(&(w)->d, &(w)->f), DEPARTURE_##state)
+#define NEXT(w, state) assert_int_equal(departure_next_state(&(w)->d, &(w)->f), DEPARTURE_##state)
 
 /* Member 1 is drained, and raftd has replied about its holder. */
-static struct world asked(enum planned_step step, enum departure_reply reply)
+static struct world asked(enum planned_operation step, enum lock_move_reply reply)
 {
-    struct world w = {.f = {.step = step,
+    struct world w = {.f = {.operation = step,
                             .now = 1,
-                            .proof_ms = DEPARTURE_PROOF_MS,
+                            .min_uptime_ms = DEPARTURE_PROOF_MS,
                             .is_drained = true,
-                            .can_ask = true,
+                            .can_request_move = true,
                             .fence = 1,
                             .holder = 1,
-                            .holds = true,
+                            .member_holds = true,
                             .is_service = true}};
 
     NEXT(&w, ASK);
-    w.f.reply = reply;
+    w.f.move_reply = reply;
     return w;
 }
 
@@ -36,11 +36,11 @@ static void hand_to(struct world *w, uint32_t member)
 {
     w->f.fence = member ? w->f.fence + 1 : 0;
     w->f.holder = member;
-    w->f.holds = false;
-    w->f.reply = w->f.ending = DEPARTURE_UNASKED;
+    w->f.member_holds = false;
+    w->f.move_reply = w->f.how_holder_ended = DEPARTURE_UNASKED;
 }
 
-static struct world moved(enum planned_step step)
+static struct world moved(enum planned_operation step)
 {
     struct world w = asked(step, DEPARTURE_AGREED);
 
@@ -54,14 +54,14 @@ static void a_lock_that_follows_the_leader_moves_after_the_leadership(void **sta
     struct world w = asked(PLANNED_MAINTAIN, DEPARTURE_UNASKED);
 
     (void)state;
-    w.f.follows_leader = w.f.leads = true;
+    w.f.follows_leader = w.f.member_leads = true;
     NEXT(&w, FOLLOWS);
     w.f.is_drained = false; /* then the request only checks that there is a standby */
     NEXT(&w, ASK);
-    w.f.is_drained = w.f.leader_stands_by = true;
-    w.f.leads = false;
+    w.f.is_drained = w.f.leader_has_standby = true;
+    w.f.member_leads = false;
     NEXT(&w, STOPPING);
-    w.f.leader_stands_by = false;
+    w.f.leader_has_standby = false;
     NEXT(&w, ASK);
 }
 
@@ -71,7 +71,7 @@ static void a_removal_keeps_a_service_that_cannot_move(void **state)
                  job = asked(PLANNED_REMOVE, DEPARTURE_IS_JOB);
 
     (void)state;
-    alone.f.keeps_services = alone.f.force = alone.f.has_standby = true;
+    alone.f.never_stops_services = alone.f.force = alone.f.has_standby = true;
     NEXT(&alone, HELD);
     assert_true(departure_strands_service(&alone.d, DEPARTURE_HELD, &alone.f));
     NEXT(&job, JOB);
@@ -90,12 +90,12 @@ static void stop_services_accepts_only_a_missing_standby(void **state)
 
     (void)state;
     NEXT(&alone, HELD);
-    assert_false(departure_accepts_stop(&alone.d, DEPARTURE_HELD, &alone.f));
-    alone.f.stops_services = refused.f.stops_services = true;
-    assert_true(departure_accepts_stop(&alone.d, DEPARTURE_HELD, &alone.f));
+    assert_false(departure_may_stop_service(&alone.d, DEPARTURE_HELD, &alone.f));
+    alone.f.may_stop_services = refused.f.may_stop_services = true;
+    assert_true(departure_may_stop_service(&alone.d, DEPARTURE_HELD, &alone.f));
     NEXT(&alone, INSIST);
     NEXT(&refused, HELD);
-    assert_false(departure_accepts_stop(&refused.d, DEPARTURE_HELD, &refused.f));
+    assert_false(departure_may_stop_service(&refused.d, DEPARTURE_HELD, &refused.f));
 }
 
 static void the_next_copy_has_to_last_before_a_maintenance(void **state)
@@ -122,9 +122,10 @@ static void the_next_copy_has_to_last_before_a_maintenance(void **state)
 
 static void no_step_waits_for_a_last_resort(void **state)
 {
-    static const enum planned_step steps[] = {PLANNED_DRAIN, PLANNED_MAINTAIN, PLANNED_REMOVE};
+    static const enum planned_operation steps[] = {PLANNED_DRAIN, PLANNED_MAINTAIN, PLANNED_REMOVE};
     struct world standby = {
-        .f = {.step = PLANNED_MAINTAIN, .now = 1, .fence = 1, .holder = 2, .is_starting = true}};
+        .f = {
+            .operation = PLANNED_MAINTAIN, .now = 1, .fence = 1, .holder = 2, .is_starting = true}};
 
     (void)state;
     for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
@@ -132,11 +133,11 @@ static void no_step_waits_for_a_last_resort(void **state)
 
         w.f.is_service = w.f.is_starting = true;
         NEXT(&w, STARTING);
-        w.f.is_failing = true;
+        w.f.holder_keeps_failing = true;
         NEXT(&w, LAST_RESORT);
     }
     NEXT(&standby, INQUIRE);
-    standby.f.is_failing = true;
+    standby.f.holder_keeps_failing = true;
     NEXT(&standby, LEFT);
 }
 
@@ -155,15 +156,18 @@ static void standbys_that_die_in_turns_have_failed(void **state)
 
 static void a_standby_waits_until_a_new_holder_has_lasted(void **state)
 {
-    struct world w = {.f = {.step = PLANNED_MAINTAIN, .fence = 2, .waits = true, .is_young = true}};
+    struct world w = {.f = {.operation = PLANNED_MAINTAIN,
+                            .fence = 2,
+                            .member_waits = true,
+                            .is_holder_new = true}};
 
     (void)state;
     NEXT(&w, INQUIRE);
-    w.f.ending = DEPARTURE_AGREED; /* a queue of short jobs */
+    w.f.how_holder_ended = DEPARTURE_AGREED; /* a queue of short jobs */
     NEXT(&w, LEAVING);
-    w.f.ending = DEPARTURE_REFUSED;
+    w.f.how_holder_ended = DEPARTURE_REFUSED;
     NEXT(&w, UNPROVEN);
-    w.f.is_young = false;
+    w.f.is_holder_new = false;
     NEXT(&w, LEAVING);
 }
 
@@ -178,9 +182,9 @@ static void a_free_lock_is_lost_unless_it_is_paused_or_its_job_is_done(void **st
     NEXT(&w, LEFT);
     w.f.is_paused = w.f.is_service = false;
     NEXT(&w, INQUIRE);
-    w.f.ending = DEPARTURE_REFUSED;
+    w.f.how_holder_ended = DEPARTURE_REFUSED;
     NEXT(&w, LOST);
-    w.f.ending = DEPARTURE_AGREED;
+    w.f.how_holder_ended = DEPARTURE_AGREED;
     NEXT(&w, LEFT);
 }
 
@@ -194,9 +198,9 @@ static void only_force_or_a_removal_stops_a_holder_without_a_standby(void **stat
     NEXT(&w, HELD);
     w.f.force = true;
     NEXT(&w, INSIST);
-    w.f.reply_to_force = DEPARTURE_TRY_AGAIN;
+    w.f.forced_move_reply = DEPARTURE_TRY_AGAIN;
     NEXT(&w, LEAVING);
-    w.f.reply_to_force = DEPARTURE_AGREED;
+    w.f.forced_move_reply = DEPARTURE_AGREED;
     NEXT(&w, STOPPING);
     hand_to(&w, 0);
     NEXT(&w, LEFT);
@@ -210,7 +214,7 @@ static void a_foreign_holder_needs_a_contestant_elsewhere(void **state)
     NEXT(&w, ALONE);
     w.f.has_standby = true;
     NEXT(&w, STAYS);
-    w.f.step = PLANNED_DRAIN;
+    w.f.operation = PLANNED_DRAIN;
     NEXT(&w, HELD);
 }
 
@@ -219,13 +223,13 @@ static void a_contestant_that_stays_does_not_hide_the_next_holder(void **state)
     struct world w = moved(PLANNED_MAINTAIN);
 
     (void)state;
-    w.f.waits = true;
+    w.f.member_waits = true;
     NEXT(&w, LEAVING);
-    w.f.has_noticed = true;
+    w.f.has_noticed_drain = true;
     NEXT(&w, PROVING);
     w.f.now += DEPARTURE_PROOF_MS;
     NEXT(&w, STAYS);
-    w.f.step = PLANNED_DRAIN;
+    w.f.operation = PLANNED_DRAIN;
     NEXT(&w, WAITING);
 }
 
@@ -234,24 +238,25 @@ static void a_removal_passes_a_contestant_once(void **state)
     struct world w = moved(PLANNED_REMOVE);
 
     (void)state;
-    w.f.waits = true;
+    w.f.member_waits = true;
     NEXT(&w, ASK);
-    w.f.reply = DEPARTURE_AGREED;
+    w.f.move_reply = DEPARTURE_AGREED;
     NEXT(&w, MOVED);
-    w.f.reply = DEPARTURE_UNASKED;
+    w.f.move_reply = DEPARTURE_UNASKED;
     NEXT(&w, MOVED);
 }
 
 static void a_stuck_holder_stops_each_step_that_moves_locks(void **state)
 {
     (void)state;
-    for (enum planned_step step = PLANNED_MAINTAIN; step < PLANNED_DEMOTE; step++) {
+    for (enum planned_operation step = PLANNED_MAINTAIN; step < PLANNED_DEMOTE; step++) {
         struct world w = asked(step, DEPARTURE_AGREED);
 
         w.f.is_stuck = true;
         NEXT(&w, STUCK);
-        assert_int_equal(obstacle_first(obstacle_if(true, OBSTACLE_STUCK), step, false),
-                         OBSTACLE_STUCK);
+        assert_int_equal(
+            obstacle_first_blocking(obstacle_bit_if(true, OBSTACLE_STUCK), step, false),
+            OBSTACLE_STUCK);
         assert_int_equal(obstacle_reaction(OBSTACLE_STUCK, step, true), REACTION_WARN);
     }
 }

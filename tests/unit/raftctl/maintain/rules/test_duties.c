@@ -10,36 +10,37 @@
 #include "raftctl/maintain/rules/duties.h"
 
 static struct cluster_view cluster;
-static struct duty_facts facts;
-static struct duties duties;
+static struct application_move_facts facts;
+static struct application_moves duties;
 
 /* With a trailing `?`, it has no name. */
 static struct application_view *set(uint32_t at, const char *hosts)
 {
     struct application_view *a = &facts.applications.all[at];
 
-    *a = (struct application_view){.name = {.label = {(char)('a' + at)}, .is_given = !hosts[3]}};
+    *a = (struct application_view){
+        .name = {.label = {(char)('a' + at)}, .is_user_given = !hosts[3]}};
     for (uint32_t i = 0; i < 3; i++) {
-        a->instances |= (uint32_t)(hosts[i] != '-') << i;
-        a->failed |= (uint32_t)(hosts[i] == 'f' || hosts[i] == 'F') << i;
-        a->failed_ms[i] = hosts[i] == 'f' ? 60000 : 0;
+        a->members_with_instance |= (uint32_t)(hosts[i] != '-') << i;
+        a->failed_members |= (uint32_t)(hosts[i] == 'f' || hosts[i] == 'F') << i;
+        a->failure_age_ms[i] = hosts[i] == 'f' ? 60000 : 0;
     }
     return a;
 }
 
 static void begin(uint32_t leader, const char *first, const char *second)
 {
-    cluster =
-        (struct cluster_view){.self = 1, .leader = leader, .term = 1, .is_voter = true, .count = 3};
+    cluster = (struct cluster_view){
+        .self_id = 1, .leader = leader, .term = 1, .is_voter = true, .member_count = 3};
     for (uint32_t i = 0; i < 3; i++) {
         cluster.members[i] = (struct member_view){.id = i + 1, .is_voter = true, .can_write = true};
     }
-    facts = (struct duty_facts){.cluster = &cluster,
-                                .member = 1,
-                                .proof_ms = 5000,
-                                .waited_ms = 1000,
-                                .applications = {.count = 2}};
-    duties = (struct duties){0};
+    facts = (struct application_move_facts){.cluster = &cluster,
+                                            .departing_id = 1,
+                                            .min_uptime_ms = 5000,
+                                            .waited_ms = 1000,
+                                            .applications = {.count = 2}};
+    duties = (struct application_moves){0};
     set(0, first);
     set(1, second);
 }
@@ -51,10 +52,12 @@ static void lead(uint32_t id)
 }
 
 /* Looks after each half of a second, and returns the last verdict. */
-static enum exec_proof_result
-watch(enum exec_proof_result (*judge)(struct duties *, const struct duty_facts *), uint32_t looks)
+static enum exec_stability_result
+watch(enum exec_stability_result (*judge)(struct application_moves *,
+                                          const struct application_move_facts *),
+      uint32_t looks)
 {
-    enum exec_proof_result verdict = EXEC_PROVING;
+    enum exec_stability_result verdict = EXEC_PROVING;
 
     while (looks--) {
         facts.now += 500;
@@ -63,9 +66,9 @@ watch(enum exec_proof_result (*judge)(struct duties *, const struct duty_facts *
     return verdict;
 }
 
-#define JUDGED(looks, verdict) assert_int_equal(watch(duties_evaluate, looks), EXEC_##verdict)
-#define TRIED(looks, verdict)                                                                      \
-    assert_int_equal(watch(duties_evaluate_locally, looks), EXEC_##verdict)
+#define JUDGED(looks, verdict)                                                                     \
+    assert_int_equal(watch(duties_check_run_on_leader, looks), EXEC_##verdict)
+#define TRIED(looks, verdict) assert_int_equal(watch(duties_check_run_here, looks), EXEC_##verdict)
 
 static void hand_over(const char *first, const char *second)
 {
@@ -78,11 +81,11 @@ static void hand_over(const char *first, const char *second)
  * lacks, or that has failed there. */
 static enum obstacle obstacle_with_verdicts(void)
 {
-    for (uint32_t row = 1; row < cluster.count; row++) {
+    for (uint32_t row = 1; row < cluster.member_count; row++) {
         cluster.members[row].missing_application = NULL;
         APPLICATION_VIEW_EACH (a, &facts.applications) {
-            if (!cluster.members[row].missing_application && a->instances & 1 &&
-                !((a->instances & ~a->failed) >> row & 1)) {
+            if (!cluster.members[row].missing_application && a->members_with_instance & 1 &&
+                !((a->members_with_instance & ~a->failed_members) >> row & 1)) {
                 cluster.members[row].missing_application = a->name.label;
             }
         }
@@ -94,14 +97,14 @@ static void stop_services_accepts_a_missing_standby_but_not_a_failed_one(void **
 {
     (void)state;
     begin(1, "c--", "ccc");
-    facts.stops_services = true;
+    facts.may_stop_services = true;
     assert_int_equal(obstacle_with_verdicts(), OBSTACLE_LAST_INSTANCE);
     JUDGED(1, PROVING);
     lead(2);
     JUDGED(30, LASTS);
 
     begin(1, "cf-", "ccc");
-    facts.stops_services = true;
+    facts.may_stop_services = true;
     assert_int_equal(obstacle_with_verdicts(), OBSTACLE_FAILED);
 }
 
@@ -156,7 +159,7 @@ static void m14_a_leader_needs_one_voter_with_all_that_works(void **state)
     cluster.members[1].is_drained = cluster.members[2].is_silent = true;
     assert_int_equal(obstacle_with_verdicts(), OBSTACLE_APPLICATION);
     begin(1, "---", "---");
-    set(0, "fff")->age_ms = 5000;
+    set(0, "fff")->leader_instance_age_ms = 5000;
     assert_int_equal(obstacle_with_verdicts(), OBSTACLE_FAILED);
     set(0, "c--?")->has_finished = true;
     assert_int_equal(obstacle_with_verdicts(), OBSTACLE_NONE);
@@ -182,7 +185,7 @@ static void m12_a_voter_that_raftd_rules_out_is_not_awaited(void **state)
     hand_over("ccc", "---");
     set(0, "cFc")->keeps_failing = true;
     JUDGED(1, PROVING);
-    cluster.members[2].is_barred = true;
+    cluster.members[2].is_barred_from_leading = true;
     JUDGED(1, RESTARTS);
 }
 
@@ -194,13 +197,13 @@ static void m12_the_first_slow_start_that_fails_ends_the_wait(void **state)
             hand_over("ccc", "---");
             struct application_view *a = set(0, "ccc");
             a->is_starting = true;
-            a->age_ms = age_ms;
+            a->leader_instance_age_ms = age_ms;
             JUDGED(1, PROVING);
             a->is_starting = !passes;
             JUDGED(1, PROVING);
             lead(3);
             set(0, "cFc")->is_starting = true;
-            assert_int_equal(watch(duties_evaluate, 1),
+            assert_int_equal(watch(duties_check_run_on_leader, 1),
                              age_ms < 5000 || passes ? EXEC_PROVING : EXEC_RESTARTS);
         }
     }
@@ -229,7 +232,7 @@ static void m12_each_duty_has_to_last_and_no_other_application(void **state)
     JUDGED(11, PROVING);
     set(1, "cFF");
     JUDGED(1, RESTARTS);
-    assert_int_equal(duties.worst, 1);
+    assert_int_equal(duties.worst_index, 1);
     begin(2, "cFF", "-cc"); /* its leadership would stop the second one */
     JUDGED(2, LASTS);
 }
@@ -310,7 +313,7 @@ static void m14_a_copy_that_is_starting_after_a_failure_has_not_lasted(void **st
     (void)state;
     begin(1, "---", "---");
     struct application_view *a = set(0, "fff");
-    a->age_ms = 30000;
+    a->leader_instance_age_ms = 30000;
     a->is_starting = true;
     assert_int_equal(obstacle_with_verdicts(), OBSTACLE_NONE);
 }

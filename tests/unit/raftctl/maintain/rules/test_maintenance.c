@@ -15,17 +15,19 @@ struct world {
 
 static struct world world_of(struct maintenance m)
 {
-    return (struct world){
-        m,
-        {.is_current = true, .can_write = true, .is_in_queues = true, .quorum = MAINTENANCE_SPARE}};
+    return (struct world){m,
+                          {.is_up_to_date = true,
+                           .can_write = true,
+                           .rejoined_lock_queues = true,
+                           .quorum = MAINTENANCE_SPARE}};
 }
 
-static enum maintenance_act step(struct world *w)
+static enum maintenance_action step(struct world *w)
 {
-    enum maintenance_act act = maintenance_next(&w->m, &w->f);
+    enum maintenance_action act = maintenance_next_action(&w->m, &w->f);
 
-    act = act == MAINTENANCE_POLL ? maintenance_next(&w->m, &w->f) : act;
-    w->f.succeeded = true;
+    act = act == MAINTENANCE_POLL ? maintenance_next_action(&w->m, &w->f) : act;
+    w->f.last_action_ok = true;
     if (act == MAINTENANCE_TAKE_PERMIT || act == MAINTENANCE_RETURN_PERMIT) {
         w->f.permit = act == MAINTENANCE_TAKE_PERMIT ? MAINTENANCE_OWN : MAINTENANCE_FREE;
     } else if (act == MAINTENANCE_DRAIN || act == MAINTENANCE_UNDRAIN) {
@@ -77,9 +79,9 @@ static void m1_not_even_force_goes_without_the_permit(void **state)
     w.f.permit = MAINTENANCE_TAKEN;
     NEXT(&w, AWAIT_PERMIT);
     w.f.permit = MAINTENANCE_FREE;
-    w.f.is_current = false;
+    w.f.is_up_to_date = false;
     NEXT(&w, AWAIT_RAFTD);
-    w.f.is_late = true;
+    w.f.has_timed_out = true;
     NEXT(&w, GIVE_UP);
 }
 
@@ -113,7 +115,7 @@ static void m2_it_waits_for_a_sure_quorum(void **state)
     NEXT(&w, AWAIT_QUORUM);
     w.f.quorum = MAINTENANCE_UNCONFIRMED;
     NEXT(&w, AWAIT_QUORUM);
-    w.f.lacks_peers = true;
+    w.f.has_few_voters = true;
     NEXT(&w, REFUSE);
     w.m = (struct maintenance){.force = true};
     NEXT(&w, TAKE_PERMIT);
@@ -124,9 +126,9 @@ static void m2_it_asks_again_after_the_drain(void **state)
     struct world w = drained((struct maintenance){0});
 
     (void)state;
-    w.f.leads = true;
+    w.f.is_leader = true;
     NEXT(&w, CONFIRM);
-    w.f.succeeded = false;
+    w.f.last_action_ok = false;
     NEXT(&w, CONFIRM);
     w.f.quorum = MAINTENANCE_UNCONFIRMED;
     NEXT(&w, AWAIT_QUORUM);
@@ -153,7 +155,7 @@ static void m2_it_asks_again_between_the_command_and_the_reboot(void **state)
     NEXT(&w, CONFIRM);
     NEXT(&w, REBOOT);
     w = working((struct maintenance){.reboots = true});
-    w.f = (struct maintenance_facts){.succeeded = true, .is_down = true};
+    w.f = (struct maintenance_facts){.last_action_ok = true, .raftd_is_down = true};
     NEXT(&w, REBOOT);
 }
 
@@ -162,11 +164,11 @@ static void m3_each_lock_has_to_move(void **state)
     struct world w = drained((struct maintenance){0});
 
     (void)state;
-    w.f.locks = MAINTENANCE_MOVING;
-    w.f.is_late = true;
+    w.f.worst_lock_state = MAINTENANCE_MOVING;
+    w.f.has_timed_out = true;
     NEXT(&w, AWAIT_MOVES);
-    w.f.is_late = false;
-    w.f.obstacles = obstacle_if(true, OBSTACLE_LOCK);
+    w.f.has_timed_out = false;
+    w.f.obstacles = obstacle_bit_if(true, OBSTACLE_LOCK);
     expect_retreat(&w);
     NEXT(&w, AWAIT_STANDBY);
 }
@@ -176,15 +178,15 @@ static void m3_a_job_is_awaited_until_the_limit(void **state)
     struct world w = drained((struct maintenance){.force = true});
 
     (void)state;
-    w.f.locks = MAINTENANCE_MOVING;
-    w.f.obstacles = obstacle_if(true, OBSTACLE_JOB);
+    w.f.worst_lock_state = MAINTENANCE_MOVING;
+    w.f.obstacles = obstacle_bit_if(true, OBSTACLE_JOB);
     NEXT(&w, AWAIT_MOVES);
-    w.f.is_late = true;
+    w.f.has_timed_out = true;
     NEXT(&w, UNDRAIN);
     NEXT(&w, RETURN_PERMIT);
     NEXT(&w, GIVE_UP);
     w = world_of((struct maintenance){0});
-    w.f.obstacles = obstacle_if(true, OBSTACLE_JOB);
+    w.f.obstacles = obstacle_bit_if(true, OBSTACLE_JOB);
     NEXT(&w, AWAIT_JOB);
 }
 
@@ -193,10 +195,10 @@ static void m3_force_passes_a_lock_but_awaits_the_other_moves(void **state)
     struct world w = drained((struct maintenance){.force = true});
 
     (void)state;
-    w.f.obstacles = obstacle_if(true, OBSTACLE_LOCK);
-    w.f.locks = MAINTENANCE_MOVING;
+    w.f.obstacles = obstacle_bit_if(true, OBSTACLE_LOCK);
+    w.f.worst_lock_state = MAINTENANCE_MOVING;
     NEXT(&w, AWAIT_MOVES);
-    w.f.locks = MAINTENANCE_CLEAR;
+    w.f.worst_lock_state = MAINTENANCE_CLEAR;
     NEXT(&w, CONFIRM);
 }
 
@@ -205,13 +207,13 @@ static void m3_a_signal_undoes_the_drain(void **state)
     struct world w = drained((struct maintenance){0});
 
     (void)state;
-    w.f.must_end = true;
+    w.f.must_abort = true;
     NEXT(&w, UNDRAIN);
     NEXT(&w, RETURN_PERMIT);
     NEXT(&w, GIVE_UP);
     w = drained((struct maintenance){0});
-    w.f.must_end = true;
-    w.f.is_current = false;
+    w.f.must_abort = true;
+    w.f.is_up_to_date = false;
     NEXT(&w, UNDRAIN);
     NEXT(&w, ABANDON);
 }
@@ -221,16 +223,16 @@ static void m4_a_lost_lock_ends_the_drain_and_comes_back(void **state)
     struct world w = drained((struct maintenance){.force = true, .reboots = true});
 
     (void)state;
-    w.f.locks = MAINTENANCE_LOST;
+    w.f.worst_lock_state = MAINTENANCE_LOST;
     NEXT(&w, UNDRAIN);
     NEXT(&w, RECLAIM);
     NEXT(&w, RECLAIM);
-    w.f.is_late = true;
+    w.f.has_timed_out = true;
     NEXT(&w, RETURN_PERMIT);
-    w.f.succeeded = false;
+    w.f.last_action_ok = false;
     w.f.permit = MAINTENANCE_OWN;
     NEXT(&w, FAIL_LOST);
-    assert_false(maintenance_after_boot(&w.m, true));
+    assert_false(maintenance_resume_at_boot(&w.m, true));
 }
 
 static void m5_a_member_is_back_in_three_steps(void **state)
@@ -238,19 +240,19 @@ static void m5_a_member_is_back_in_three_steps(void **state)
     struct world w = working((struct maintenance){.has_check = true});
 
     (void)state;
-    w.f.is_current = w.f.is_in_queues = false;
+    w.f.is_up_to_date = w.f.rejoined_lock_queues = false;
     NEXT(&w, AWAIT_RAFTD);
-    w.f.is_current = true;
+    w.f.is_up_to_date = true;
     w.f.can_write = false;
     NEXT(&w, AWAIT_RAFTD);
     w.f.can_write = true;
     NEXT(&w, CHECK);
-    w.f.succeeded = false;
+    w.f.last_action_ok = false;
     NEXT(&w, CHECK);
     NEXT(&w, UNDRAIN);
-    w.f.is_late = true;
+    w.f.has_timed_out = true;
     NEXT(&w, AWAIT_QUEUES);
-    w.f.is_in_queues = true;
+    w.f.rejoined_lock_queues = true;
     NEXT(&w, RETURN_PERMIT);
     NEXT(&w, FINISH);
 }
@@ -274,8 +276,8 @@ static void m6_a_reboot_ends_only_in_the_next_boot(void **state)
     NEXT(&w, REBOOT);
     NEXT(&w, LEAVE_TO_BOOT);
     w.m = (struct maintenance){.is_resumed = true, .survives_boot = w.m.survives_boot};
-    assert_false(maintenance_after_boot(&w.m, false));
-    assert_true(maintenance_after_boot(&w.m, true));
+    assert_false(maintenance_resume_at_boot(&w.m, false));
+    assert_true(maintenance_resume_at_boot(&w.m, true));
     expect_return(&w);
 }
 
@@ -284,13 +286,13 @@ static void m6_a_shutdown_counts_as_a_reboot(void **state)
     struct world w = working((struct maintenance){0});
 
     (void)state;
-    w.f.shuts_down = true;
+    w.f.host_shuts_down = true;
     NEXT(&w, LEAVE_TO_BOOT);
     w = working((struct maintenance){.reboots = true});
     NEXT(&w, CONFIRM);
     NEXT(&w, REBOOT);
-    w.f.succeeded = false;
-    w.f.shuts_down = true;
+    w.f.last_action_ok = false;
+    w.f.host_shuts_down = true;
     NEXT(&w, LEAVE_TO_BOOT);
 }
 
@@ -301,9 +303,9 @@ static void m6_a_refused_reboot_ends_it(void **state)
     (void)state;
     NEXT(&w, CONFIRM);
     NEXT(&w, REBOOT);
-    w.f.succeeded = false;
+    w.f.last_action_ok = false;
     expect_return(&w);
-    assert_true(w.m.lacks_reboot);
+    assert_true(w.m.reboot_failed);
 }
 
 static void m7_no_boot_ends_a_failure_or_work_by_hand(void **state)
@@ -311,13 +313,13 @@ static void m7_no_boot_ends_a_failure_or_work_by_hand(void **state)
     struct world w = working((struct maintenance){.reboots = true});
 
     (void)state;
-    w.f.succeeded = false;
+    w.f.last_action_ok = false;
     NEXT(&w, FAIL_COMMAND);
-    assert_false(maintenance_after_boot(&w.m, true));
+    assert_false(maintenance_resume_at_boot(&w.m, true));
     w = drained((struct maintenance){0});
     NEXT(&w, CONFIRM);
     NEXT(&w, LEAVE_OPEN);
-    assert_false(maintenance_after_boot(&w.m, true));
+    assert_false(maintenance_resume_at_boot(&w.m, true));
 }
 
 static void m7_a_repeated_command_keeps_the_permit_until_it_succeeds(void **state)
@@ -351,7 +353,7 @@ static void m7_no_command_ends_work_by_hand(void **state)
         NEXT(&w, CONFIRM);
         assert_int_equal(step(&w), reboots ? MAINTENANCE_REBOOT : MAINTENANCE_RUN);
         NEXT(&w, LEAVE_OPEN);
-        assert_false(maintenance_after_boot(&w.m, true));
+        assert_false(maintenance_resume_at_boot(&w.m, true));
     }
     struct world ended = working((struct maintenance){.is_resumed = true, .is_manual = true});
 
@@ -365,11 +367,11 @@ static void m7_the_signal_of_a_shutdown_is_like_a_power_cut(void **state)
     for (int shuts_down = 0; shuts_down < 2; shuts_down++) {
         struct world w = working((struct maintenance){0});
 
-        w.f.succeeded = false;
-        w.f.must_end = true;
-        w.f.shuts_down = shuts_down;
+        w.f.last_action_ok = false;
+        w.f.must_abort = true;
+        w.f.host_shuts_down = shuts_down;
         NEXT(&w, FAIL_COMMAND);
-        assert_int_equal(maintenance_after_boot(&w.m, true), shuts_down);
+        assert_int_equal(maintenance_resume_at_boot(&w.m, true), shuts_down);
     }
 }
 
@@ -382,11 +384,11 @@ static void m7_a_signal_during_the_reboot_is_no_failure_of_the_work(void **state
 
         NEXT(&w, CONFIRM);
         NEXT(&w, REBOOT);
-        w.f.succeeded = false;
-        w.f.was_killed = true;
-        w.f.must_end = has_signal;
+        w.f.last_action_ok = false;
+        w.f.program_was_killed = true;
+        w.f.must_abort = has_signal;
         NEXT(&w, FAIL_COMMAND);
-        assert_int_equal(maintenance_after_boot(&w.m, true), has_signal);
+        assert_int_equal(maintenance_resume_at_boot(&w.m, true), has_signal);
     }
 }
 
@@ -413,7 +415,7 @@ static void m9_the_permit_stays_until_the_clients_are_back_and_the_checks_pass(v
     NEXT(&w, UNDRAIN);
     assert_true(maintenance_needs_slow_checks(w.m, &w.f));
     w.f.lacks_clients = true;
-    w.f.obstacles = obstacle_if(true, OBSTACLE_CHECK);
+    w.f.obstacles = obstacle_bit_if(true, OBSTACLE_CHECK);
     NEXT(&w, AWAIT_CLIENTS);
     w.f.lacks_clients = false;
     NEXT(&w, AWAIT_HOST);
@@ -428,7 +430,7 @@ static void m10_the_host_is_examined_before_and_after_the_drain(void **state)
         struct world w = drained((struct maintenance){0});
 
         assert_true(maintenance_needs_slow_checks(w.m, &w.f));
-        w.f.obstacles = obstacle_if(true, o);
+        w.f.obstacles = obstacle_bit_if(true, o);
         expect_retreat(&w);
         NEXT(&w, AWAIT_HOST);
         w.f.obstacles = 0;
@@ -443,11 +445,11 @@ static struct world handed_over(struct maintenance m)
 {
     struct world w = drained(m);
 
-    w.f.leads = w.f.has_successor = true;
+    w.f.is_leader = w.f.has_successor = true;
     NEXT(&w, CONFIRM);
     NEXT(&w, HAND_OVER);
-    w.f.leads = false;
-    w.f.exec = EXEC_PROVING;
+    w.f.is_leader = false;
+    w.f.exec_stability = EXEC_PROVING;
     return w;
 }
 
@@ -458,10 +460,10 @@ static void m12_the_next_exec_has_to_last(void **state)
     (void)state;
     NEXT(&w, CONFIRM);
     NEXT(&w, LEAVE_OPEN);
-    for (enum exec_proof_result v = EXEC_LASTS; v <= EXEC_PROVING; v++) {
+    for (enum exec_stability_result v = EXEC_LASTS; v <= EXEC_PROVING; v++) {
         w = handed_over((struct maintenance){0});
         NEXT(&w, AWAIT_EXEC);
-        w.f.exec = v;
+        w.f.exec_stability = v;
         assert_int_equal(step(&w),
                          v == EXEC_PROVING ? MAINTENANCE_AWAIT_EXEC : MAINTENANCE_CONFIRM);
     }
@@ -472,13 +474,13 @@ static void m12_the_last_good_host_takes_the_leadership_back(void **state)
     struct world w = handed_over((struct maintenance){0});
 
     (void)state;
-    w.f.exec = EXEC_RESTARTS;
+    w.f.exec_stability = EXEC_RESTARTS;
     NEXT(&w, TAKE_LEAD);
-    w.f.exec = EXEC_PROVING;
+    w.f.exec_stability = EXEC_PROVING;
     struct world refused = w;
-    w.f.leads = true;
+    w.f.is_leader = true;
     NEXT(&w, AWAIT_EXEC);
-    w.f.exec = EXEC_LASTS;
+    w.f.exec_stability = EXEC_LASTS;
     NEXT(&w, UNDRAIN);
     NEXT(&w, RETURN_PERMIT);
     NEXT(&w, FAIL_LOST);
@@ -492,33 +494,35 @@ static void m12_a_program_that_ends_everywhere_blocks_nothing(void **state)
     struct world w = handed_over((struct maintenance){0});
 
     (void)state;
-    w.f.exec = EXEC_RESTARTS;
+    w.f.exec_stability = EXEC_RESTARTS;
     NEXT(&w, TAKE_LEAD);
-    w.f.leads = true;
+    w.f.is_leader = true;
     NEXT(&w, CONFIRM);
     NEXT(&w, HAND_OVER);
-    w.f.leads = false;
-    w.f.exec = EXEC_LASTS;
+    w.f.is_leader = false;
+    w.f.exec_stability = EXEC_LASTS;
     NEXT(&w, CONFIRM);
     NEXT(&w, LEAVE_OPEN);
 }
 
 /* Looks twice a second for this long, and returns the last verdict. */
-static enum exec_proof_result watch(struct exec_proof *p, uint64_t term, bool runs, uint64_t ms)
+static enum exec_stability_result watch(struct exec_stability *p, uint64_t term, bool runs,
+                                        uint64_t ms)
 {
-    struct exec_facts f = {.now = p->last.now, .proof_ms = 5000, .term = term, .runs = runs};
-    enum exec_proof_result verdict = exec_proof_evaluate(p, f);
+    struct exec_facts f = {
+        .now = p->last_facts.now, .min_uptime_ms = 5000, .term = term, .is_running = runs};
+    enum exec_stability_result verdict = exec_proof_check_stability(p, f);
 
     for (const uint64_t end = f.now + ms; f.now < end;) {
         f.now += 500;
-        verdict = exec_proof_evaluate(p, f);
+        verdict = exec_proof_check_stability(p, f);
     }
     return verdict;
 }
 
 static void m12_an_exec_lasts_if_it_is_seen_for_5_s_in_one_term(void **state)
 {
-    struct exec_proof p = {0};
+    struct exec_stability p = {0};
 
     (void)state;
     assert_int_equal(watch(&p, 1, true, 4500), EXEC_PROVING);
@@ -529,18 +533,18 @@ static void m12_an_exec_lasts_if_it_is_seen_for_5_s_in_one_term(void **state)
     assert_int_equal(watch(&p, 2, false, EXEC_PROOF_GONE_MS - 500), EXEC_PROVING);
     assert_int_equal(watch(&p, 2, false, 500), EXEC_GONE);
     assert_int_equal(watch(&p, 2, true, 500), EXEC_PROVING);
-    struct exec_facts later = p.last;
+    struct exec_facts later = p.last_facts;
     later.now += 60000;
-    assert_int_equal(exec_proof_evaluate(&p, later), EXEC_PROVING);
+    assert_int_equal(exec_proof_check_stability(&p, later), EXEC_PROVING);
     assert_int_equal(watch(&p, 2, false, 0), EXEC_RESTARTS);
-    struct exec_facts told = {.term = 4, .runs = true, .has_just_failed = true};
-    assert_int_equal(exec_proof_evaluate(&p, told), EXEC_PROVING);
+    struct exec_facts told = {.term = 4, .is_running = true, .has_just_failed = true};
+    assert_int_equal(exec_proof_check_stability(&p, told), EXEC_PROVING);
     told.keeps_failing = true;
-    assert_int_equal(exec_proof_evaluate(&p, told), EXEC_RESTARTS);
+    assert_int_equal(exec_proof_check_stability(&p, told), EXEC_RESTARTS);
     told.has_standby = true;
-    assert_int_equal(exec_proof_evaluate(&p, told), EXEC_PROVING);
+    assert_int_equal(exec_proof_check_stability(&p, told), EXEC_PROVING);
     told = (struct exec_facts){.term = 4, .has_finished = true};
-    assert_int_equal(exec_proof_evaluate(&p, told), EXEC_FINISHED);
+    assert_int_equal(exec_proof_check_stability(&p, told), EXEC_FINISHED);
 }
 
 static void the_record_of_an_ended_maintenance_is_ignored(void **state)

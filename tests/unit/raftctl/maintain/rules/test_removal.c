@@ -34,25 +34,25 @@ static uint64_t voters, now;
 static struct cluster_view view_in(const char *line)
 {
     struct cluster_view v = {.leader = 1,
-                             .in_maintenance = (uint32_t)number(line, "absent=", 0),
-                             .is_settled = !has(line, "unsettled"),
-                             .count = (uint32_t)number(line, "voters=", voters)};
+                             .member_in_maintenance = (uint32_t)number(line, "absent=", 0),
+                             .is_health_settled = !has(line, "unsettled"),
+                             .member_count = (uint32_t)number(line, "voters=", voters)};
 
-    for (uint32_t id = 1; id <= v.count; id++) {
+    for (uint32_t id = 1; id <= v.member_count; id++) {
         const bool is_dead = id == number(line, "dead=", 0);
         const bool joins = id == number(line, "joins=", 0);
 
-        v.members[id - 1] =
-            (struct member_view){.id = id,
-                                 .is_voter = id != number(line, "learner=", 0) &&
-                                             id != number(line, "spare=", 0) && !joins,
-                                 .will_be_promoted = joins,
-                                 .is_silent = is_dead,
-                                 .can_write = !is_dead,
-                                 .match_index = id == number(line, "lags=", 0) ? 9 : 10,
-                                 .added_at = id,
-                                 .cannot_reach = id == number(line, "cut=", 0) ? 1U << 1 : 0};
-        v.voters += v.members[id - 1].is_voter;
+        v.members[id - 1] = (struct member_view){
+            .id = id,
+            .is_voter =
+                id != number(line, "learner=", 0) && id != number(line, "spare=", 0) && !joins,
+            .will_be_promoted = joins,
+            .is_silent = is_dead,
+            .can_write = !is_dead,
+            .match_index = id == number(line, "lags=", 0) ? 9 : 10,
+            .added_index = id,
+            .unreachable_members = id == number(line, "cut=", 0) ? 1U << 1 : 0};
+        v.voter_count += v.members[id - 1].is_voter;
     }
     return v;
 }
@@ -60,41 +60,41 @@ static struct cluster_view view_in(const char *line)
 static struct removal_facts facts_in(const char *line)
 {
     return (struct removal_facts){.now = now = number(line, "at=", now),
-                                  .outcome = has(line, "unheard")   ? REMOVAL_TRY_AGAIN
-                                             : has(line, "refused") ? REMOVAL_REFUSED
-                                             : has(line, "lapsed")  ? REMOVAL_LAPSED
-                                                                    : REMOVAL_SUCCEEDED,
-                                  .has_leases = !has(line, "level-1"),
-                                  .awaits_units = has(line, "standby-of-units"),
+                                  .last_outcome = has(line, "unheard")   ? REMOVAL_TRY_AGAIN
+                                                  : has(line, "refused") ? REMOVAL_REFUSED
+                                                  : has(line, "lapsed")  ? REMOVAL_LAPSED
+                                                                         : REMOVAL_SUCCEEDED,
+                                  .supports_leases = !has(line, "level-1"),
+                                  .awaits_unit_lock = has(line, "standby-of-units"),
                                   .holds_or_awaits_lock = has(line, "holds") ||
                                                           has(line, "units") || has(line, "stuck"),
-                                  .holds_units = has(line, "units"),
-                                  .is_stuck = has(line, "stuck"),
+                                  .holds_unit_lock = has(line, "units"),
+                                  .has_stuck_holder = has(line, "stuck"),
                                   .strands_application = has(line, "only-instance"),
-                                  .lacks_report = has(line, "no-report"),
+                                  .lacks_leader_report = has(line, "no-report"),
                                   .strands_lock = has(line, "stranded"),
-                                  .ends_service = has(line, "alone"),
+                                  .removes_last_instance = has(line, "alone"),
                                   .takes_last_standby = has(line, "last-standby"),
-                                  .moves = has(line, "stopping")   ? REMOVAL_ONE_STOPPING
-                                           : has(line, "starting") ? REMOVAL_ONE_AWAITED
-                                                                   : REMOVAL_NONE_AWAITED};
+                                  .pending_moves = has(line, "stopping")   ? REMOVAL_ONE_STOPPING
+                                                   : has(line, "starting") ? REMOVAL_ONE_AWAITED
+                                                                           : REMOVAL_NONE_AWAITED};
 }
 
 static void begin(const char *line)
 {
     now = 0;
     voters = number(line, "voters=", 3);
-    machine = (struct removal){.step = has(line, "demote") ? PLANNED_DEMOTE : PLANNED_REMOVE,
+    machine = (struct removal){.operation = has(line, "demote") ? PLANNED_DEMOTE : PLANNED_REMOVE,
                                .member = (uint32_t)number(line, "member=", 3),
                                .newcomer = (uint32_t)number(line, "newcomer=", 0),
                                .force = has(line, "force"),
-                               .stops_services = has(line, "stop-services"),
-                               .is_identified = !has(line, "given"),
-                               .was_begun = has(line, "begun"),
-                               .is_replaced = has(line, "replaced"),
+                               .may_stop_services = has(line, "stop-services"),
+                               .newcomer_is_one_arg = !has(line, "given"),
+                               .is_resumed = has(line, "begun"),
+                               .replacement_follows = has(line, "replaced"),
                                .timeout_ms = 10000,
-                               .stop_ms = 120000,
-                               .notice_ms = 3000};
+                               .holder_stop_limit_ms = 120000,
+                               .candidate_wait_ms = 3000};
 }
 
 static void run_line(const char *line, const char *text, struct buf *right)
@@ -105,22 +105,24 @@ static void run_line(const char *line, const char *text, struct buf *right)
         return;
     }
     const struct cluster_view view = view_in(line);
-    const uint32_t told = machine.noticed;
+    const uint32_t told = machine.notice_mask;
     struct removal_facts facts = facts_in(line);
 
     facts.view = &view;
-    const enum removal_act act = removal_next(&machine, &facts);
+    const enum removal_action act = removal_next_action(&machine, &facts);
     buf_put_str(right, " ->");
     for (enum removal_notice n = 0; n < REMOVAL_NOTICES; n++) {
-        if ((machine.noticed & ~told) >> n & 1) {
+        if ((machine.notice_mask & ~told) >> n & 1) {
             buf_printf(right, " %s,", notice_names[n]);
         }
     }
-    buf_printf(right, " %s%s", act_names[act], machine.waits ? " later" : "");
-    buf_put_str(
-        right, act == REMOVAL_REQUEST_CHANGE && removal_needs_drain(&machine) ? " if drained" : "");
-    buf_put_str(right,
-                act == REMOVAL_ADD && !removal_newcomer_votes(&machine, &view) ? " a learner" : "");
+    buf_printf(right, " %s%s", act_names[act], machine.pause_before_action ? " later" : "");
+    buf_put_str(right, act == REMOVAL_REQUEST_CHANGE && removal_depends_on_drain(&machine)
+                           ? " if drained"
+                           : "");
+    buf_put_str(right, act == REMOVAL_ADD && !removal_newcomer_will_vote(&machine, &view)
+                           ? " a learner"
+                           : "");
 }
 
 int main(int argc, char **argv)

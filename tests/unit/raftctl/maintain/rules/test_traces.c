@@ -28,7 +28,7 @@ static uint32_t obstacles_in(const char *line, enum obstacle first, enum obstacl
     uint32_t set = 0;
 
     for (enum obstacle o = first; o < end; o++) {
-        set |= obstacle_if(has(line, obstacle_name(o)), o);
+        set |= obstacle_bit_if(has(line, obstacle_name(o)), o);
     }
     return set;
 }
@@ -37,35 +37,35 @@ static struct maintenance_facts facts_in(const char *line)
 {
     const bool is_down = has(line, "down");
 
-    return (struct maintenance_facts){.must_end = has(line, "signal"),
-                                      .is_late = has(line, "overdue"),
-                                      .is_overdue = has(line, "overdue"),
-                                      .succeeded = !has(line, "failed"),
-                                      .shuts_down = has(line, "shutdown"),
-                                      .is_down = is_down,
-                                      .is_check_old = has(line, "old-check"),
-                                      .is_drained = has(line, "drained"),
-                                      .is_current = !is_down && !has(line, "cut-off"),
-                                      .can_write = true,
-                                      .leads = has(line, "leads"),
-                                      .other_is_drained = has(line, "other-drained"),
-                                      .has_successor = has(line, "exec"),
-                                      .exec = has(line, "proving")    ? EXEC_PROVING
-                                              : has(line, "restarts") ? EXEC_RESTARTS
-                                                                      : EXEC_LASTS,
-                                      .is_in_queues = !has(line, "outside-a-queue"),
-                                      .permit = has(line, "own")     ? MAINTENANCE_OWN
-                                                : has(line, "taken") ? MAINTENANCE_TAKEN
-                                                                     : MAINTENANCE_FREE,
-                                      .quorum = has(line, "needed") ? MAINTENANCE_NEEDED
-                                                                    : MAINTENANCE_SPARE,
-                                      .locks = has(line, "lost")     ? MAINTENANCE_LOST
-                                               : has(line, "moving") ? MAINTENANCE_MOVING
-                                                                     : MAINTENANCE_CLEAR,
-                                      .obstacles = obstacles_in(line, OBSTACLE_STUCK, OBSTACLES),
-                                      .risks = obstacles_in(line, OBSTACLE_FILES, OBSTACLE_QUORUM),
-                                      .has_awaited_steady = has(line, "after-5m"),
-                                      .lacks_clients = has(line, "clients-away")};
+    return (struct maintenance_facts){
+        .must_abort = has(line, "signal"),
+        .has_timed_out = has(line, "overdue"),
+        .attempt_expired = has(line, "overdue"),
+        .last_action_ok = !has(line, "failed"),
+        .host_shuts_down = has(line, "shutdown"),
+        .raftd_is_down = is_down,
+        .is_check_old = has(line, "old-check"),
+        .is_drained = has(line, "drained"),
+        .is_up_to_date = !is_down && !has(line, "cut-off"),
+        .can_write = true,
+        .is_leader = has(line, "leads"),
+        .other_is_drained = has(line, "other-drained"),
+        .has_successor = has(line, "exec"),
+        .exec_stability = has(line, "proving")    ? EXEC_PROVING
+                          : has(line, "restarts") ? EXEC_RESTARTS
+                                                  : EXEC_LASTS,
+        .rejoined_lock_queues = !has(line, "outside-a-queue"),
+        .permit = has(line, "own")     ? MAINTENANCE_OWN
+                  : has(line, "taken") ? MAINTENANCE_TAKEN
+                                       : MAINTENANCE_FREE,
+        .quorum = has(line, "needed") ? MAINTENANCE_NEEDED : MAINTENANCE_SPARE,
+        .worst_lock_state = has(line, "lost")     ? MAINTENANCE_LOST
+                            : has(line, "moving") ? MAINTENANCE_MOVING
+                                                  : MAINTENANCE_CLEAR,
+        .obstacles = obstacles_in(line, OBSTACLE_STUCK, OBSTACLES),
+        .quorum_risks = obstacles_in(line, OBSTACLE_FILES, OBSTACLE_QUORUM),
+        .unsteady_wait_expired = has(line, "after-5m"),
+        .lacks_clients = has(line, "clients-away")};
 }
 
 static void begin(const char *line)
@@ -79,7 +79,7 @@ static void begin(const char *line)
                                    .is_resumed = has(line, "again"),
                                    .was_drained = record.was_drained,
                                    .survives_boot = record.survives_boot,
-                                   .is_untouched = record.is_untouched,
+                                   .no_work_yet = record.no_work_yet,
                                    .is_manual = record.is_manual};
 }
 
@@ -90,11 +90,12 @@ static void run_line(const char *line, const char *text, struct buf *right)
         begin(line);
     } else if (has(line, "boot")) {
         begin(machine.has_check ? " again check " : " again ");
-        buf_printf(right, " -> %s", maintenance_after_boot(&machine, true) ? "returns" : "stays");
+        buf_printf(right, " -> %s",
+                   maintenance_resume_at_boot(&machine, true) ? "returns" : "stays");
     } else {
         const struct maintenance_facts facts = facts_in(line);
 
-        buf_printf(right, " -> %s", act_names[maintenance_next(&machine, &facts)]);
+        buf_printf(right, " -> %s", act_names[maintenance_next_action(&machine, &facts)]);
     }
 }
 
