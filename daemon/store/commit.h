@@ -77,8 +77,8 @@ int store_committer_take_result(struct store_committer *r, struct store_batch_re
 /* Returns the first log index at which the tails supersede LMDB's entries, or UINT64_MAX if they
  * supersede none. */
 raft_index store_committer_first_in_tail(const struct store_committer *r);
+/* Returns that entry from the batches that LMDB does not have yet, or NULL if none has it. */
 const struct raft_entry *store_committer_tail_entry(const struct store_committer *r,
-                                                    /* NULL if no tail has the entry */
                                                     raft_index index);
 /* size of the entries in both tails */
 uint64_t store_committer_tail_bytes(const struct store_committer *r);

@@ -26,9 +26,8 @@ struct service {
  * If there is no command, raftctl also takes over the notifications to systemd. */
 void service_open(struct service *s, const struct invocation *inv,
                   const struct addresses *addresses);
-void service_update(struct service *s,
-                    /* call after each step, before its effects */
-                    const struct resource_context *c);
+/* call after each step, before its effects */
+void service_update(struct service *s, const struct resource_context *c);
 
 /* Replaces `inv` by the command line in the clean-up record, which has --lease and --fence. Returns
  * false if there is no valid record. */

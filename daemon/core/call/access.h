@@ -26,10 +26,9 @@ bool call_require_lease_access(struct call *call);
 /* Runs `next` if the user may use each lease to which the call's `txn` attaches a key, and ends the
  * call otherwise. It first does the linearizable read that this check needs. */
 void call_authorize_txn_leases(struct call *call, call_step *next);
-void call_write_if_allowed(struct call *call,
-                           /* Checks the leases as call_authorize_txn_leases() does, and then writes
-                            * the call's `txn` with call_write(). */
-                           call_step *next);
+/* Checks the leases as call_authorize_txn_leases() does, and then writes the call's `txn` with
+ * call_write(). */
+void call_write_if_allowed(struct call *call, call_step *next);
 
 /* Revokes the call's lease if its user may do so, and ends the call otherwise. With `only_known`, a
  * lease that was granted with the same id after this node's present state is not revoked. */

@@ -24,11 +24,8 @@ void *pool_array(struct pool *p, size_t count, size_t size);
 void *pool_pointer_array(struct pool *p, size_t count);
 /* Returns a copy of `data` in the pool, or NULL if `size` is 0. */
 void *pool_dup(struct pool *p, const void *data, size_t size);
-void *
-pool_grow_array(struct pool *p, void *items, uint32_t count, uint32_t *capacity,
-                /* Like mem_grow(), makes space for one more element in an array, but allocates from
-                 * the pool. */
-                size_t size);
+/* Like mem_grow(), makes space for one more element in an array, but allocates from the pool. */
+void *pool_grow_array(struct pool *p, void *items, uint32_t count, uint32_t *capacity, size_t size);
 char *pool_strdup(struct pool *p, const char *text); /* Returns a copy of a string in the pool. */
 /* Takes ownership of a block from mem_alloc(), which pool_done() then frees. Returns the block. */
 void *pool_adopt_block(struct pool *p, void *block);

@@ -34,10 +34,8 @@ void native_report_lease(struct jw *j, const struct state *state, const struct p
 void native_report_leases(struct buf *out, const struct state *state,
                           const struct peer_lease *leases, uint32_t count);
 
-void native_report_watch_start(struct buf *out, const char *cluster,
-                               /* Appends the first JSON reply of a watch, which has its starting
-                             * revision and no events. */
-                               uint64_t revision);
+/* Appends the first JSON reply of a watch, which has its starting revision and no events. */
+void native_report_watch_start(struct buf *out, const char *cluster, uint64_t revision);
 void native_report_event(struct jw *j, const struct watch_event *event);
 /* Appends one JSON reply of a watch, with all remaining events up to `revision`. */
 void native_report_events(struct buf *out, const struct watch_event *events, uint32_t count,

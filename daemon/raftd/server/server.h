@@ -311,11 +311,9 @@ void server_report_open_peer_port(struct server *s);
 void server_cgroups_put_warnings(const struct config *config, const char *path, struct buf *out);
 /* Passes [api] lease_cgroup to owners/. Call it at the start and after a reload. */
 void server_cgroups_apply(struct server *s);
-const char *
-server_cgroups_find_problem(const struct config *config, const struct owners *owners,
-                            /* Returns why this control group of [api] lease_cgroup has no
-                                   * effect, or NULL if it works. */
-                            const char *group);
+/* Returns why this control group of [api] lease_cgroup has no effect, or NULL if it works. */
+const char *server_cgroups_find_problem(const struct config *config, const struct owners *owners,
+                                        const char *group);
 
 /* disk_health.c: the state of this node's disk. */
 void server_disk_health_turn(struct server *s); /* Reports the status of the disk to the node. */

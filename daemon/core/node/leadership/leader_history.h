@@ -105,11 +105,8 @@ struct leader_history {
 /* Returns the node whose link and disk the caller has to describe in the next struct
  * leader_history_facts, given the time and leader of those facts. */
 raft_id leader_history_watched_node(const struct leader_history *c, mono_ms now, raft_id leader);
-void leader_history_record(
-    struct leader_history *c,
-    /* Records any change of leadership that the facts show. Call it after each
-                          * turn. */
-    const struct leader_history_facts *f);
+/* Records any change of leadership that the facts show. Call it after each turn. */
+void leader_history_record(struct leader_history *c, const struct leader_history_facts *f);
 /* Records in the history that this node has stopped. Call it after the last turn. */
 void leader_history_record_stop(struct leader_history *c, uint64_t wall_ms);
 

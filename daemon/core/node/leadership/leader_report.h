@@ -47,11 +47,9 @@ void report_turn(struct node *n);
 /* Makes the next request to the leader due now, so that the leader learns of local changes at
  * once. */
 void report_refresh_now(struct node *n);
-void report_on_link_lost(
-    struct node *n,
-    /* Handles the loss of the link to `peer`: requests for a report that were sent on
-                  * it are repeated. */
-    raft_id peer);
+/* Handles the loss of the link to `peer`: requests for a report that were sent on it are
+ * repeated. */
+void report_on_link_lost(struct node *n, raft_id peer);
 /* Cancels a client's wait for a fresh report. Returns false if no client with this token is
  * waiting. */
 bool report_cancel_waiter(struct node *n, uint64_t token);

@@ -158,9 +158,8 @@ void lock_history_catch_up(struct lock_history *h, const struct state *state, ui
 void lock_history_on_entry(struct lock_history *h, const struct state *state,
                            const struct state_command *command, uint64_t now_ms);
 
+/* Returns the record of the lock with this name, or NULL if there is none. */
 const struct lock_record *lock_history_find(const struct lock_history *h, const void *name,
-                                            /* Returns the record of the lock with this name, or
-                                             * NULL if there is none. */
                                             size_t name_size);
 /* Returns the record of the lock that `holder` holds, or NULL if the history does not have that key
  * as the holder. */

@@ -35,10 +35,8 @@ void lock_news_log_changes(struct lock_change_logger *news, struct lock_history 
  * dropped. Returns a nonzero count at most once per LOCK_NEWS_EVERY_MS. */
 uint64_t lock_news_take_skip_count(struct lock_change_logger *news, struct lock_history *h,
                                    mono_ms now);
-mono_ms
-lock_news_deadline(const struct lock_change_logger *news,
-                   /* Returns when the rate limits next allow pending changes to be logged, or
-                       * UINT64_MAX if none is pending. */
-                   const struct lock_history *h);
+/* Returns when the rate limits next allow pending changes to be logged, or UINT64_MAX if none is
+ * pending. */
+mono_ms lock_news_deadline(const struct lock_change_logger *news, const struct lock_history *h);
 
 #endif

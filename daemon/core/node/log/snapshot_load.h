@@ -15,9 +15,8 @@ struct snapshot_load {
     struct state *state_being_freed; /* a state that is being freed */
 };
 
-void snapshot_load_begin(struct node *n,
-                         /* Starts to load the stored snapshot. Borrows `position` until the end. */
-                         const struct state_position *position);
+/* Starts to load the stored snapshot. Borrows `position` until the end. */
+void snapshot_load_begin(struct node *n, const struct state_position *position);
 void snapshot_load_turn(struct node *n);
 /* Returns the loaded state, which the caller then owns, and ends the load. Returns NULL if the
  * state is not complete yet. */
