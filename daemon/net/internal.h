@@ -148,12 +148,6 @@ bool link_recheck_peer(struct link *l);
 /* Replaces the connection of a link that is up. What is queued on the old one is still
  * delivered. */
 void link_redial_with_new_tls(struct link *l);
-/* Creates a temporary link to `address` for a probe or a trial. It is in no list, and is not dialed
- * yet. */
-struct link *link_new_temporary(struct net *n, const char *address);
-/* Starts a trial connection to the peer of `l` (trial.c). It replaces `*trial`, which is
- * `ask_trial` or `answer_trial` of `l`. */
-void link_start_trial(const struct link *l, struct link **trial, const struct trial_spec *spec);
 void link_end_trial(struct link **trial);
 /* Handles a trial connection from the peer of `l`: dials back if the peer asks, or records that our
  * own trial was answered. */

@@ -26,7 +26,7 @@ struct service {
  * If there is no command, raftctl also takes over the notifications to systemd. */
 void service_open(struct service *s, const struct invocation *inv,
                   const struct addresses *addresses);
-/* call after each step, before its effects */
+/* Reports the current state to systemd. Call it after each step, before its effects. */
 void service_update(struct service *s, const struct resource_context *c);
 
 /* Replaces `inv` by the command line in the clean-up record, which has --lease and --fence. Returns

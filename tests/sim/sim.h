@@ -173,11 +173,11 @@ struct sim_history { /* of one process */
 
 struct sim_host {
     struct sim *sim;
-    raft_id id;          /* index + 1 */
-    uint32_t place;      /* its address is 10.0.PLACE.ID: it may be another after a restart */
-    uint64_t life;       /* counts starts, from 1 */
-    uint64_t process;    /* as in its hello */
-    struct node *node;   /* NULL: down */
+    raft_id id;                /* index + 1 */
+    uint32_t place;            /* its address is 10.0.PLACE.ID: it may be another after a restart */
+    uint64_t life;             /* counts starts, from 1 */
+    uint64_t process;          /* as in its hello */
+    struct node *node;         /* NULL: down */
     struct call_engine *calls; /* NULL: down, or there are no contestants */
     struct sim_store stores[SIM_STORES_MAX];
     uint32_t stores_count;

@@ -190,8 +190,6 @@ static void a_contestant_that_asks_for_the_move_need_not_confirm(void **state)
     assert_string_equal(line_text(), "1!3*");
 }
 
-/* ---- Contestants that ask their provider ---- */
-
 /* Returns the choice in the answer. */
 static uint64_t hold_consulting(uint64_t lease, uint64_t confirms)
 {

@@ -1,5 +1,5 @@
 # The codec gives messages to others; what they own is freed by the rooms they are made for.
-wire_samples_lib = static_library('wire_samples', 'samples.c', 'samples_admin.c', 'samples_leases.c', 'samples_row.c',
+wire_samples_lib = static_library('wire_samples', 'samples.c', 'samples_admin.c', 'samples_frames.c', 'samples_leases.c', 'samples_row.c',
   files('../../../../daemon/core/node/types.c'), dependencies: [wire, raft, proto, cmocka], kwargs: unit_build)
 wire_samples = declare_dependency(link_with: wire_samples_lib, dependencies: [wire, raft, cmocka],
   include_directories: include_directories('.'))
