@@ -15,8 +15,8 @@ int command_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error 
 int command_fetch_answer(struct ctl *ctl, const struct invocation *inv, struct buf *out,
                          struct ctl_error *e);
 
-/* Sends the single request that the command's `fill` builds. command_fetch_answer() uses this for a
- * command that has no `call`. */
+/* Sends the single request that the command's `fill_request` builds. command_fetch_answer() uses
+ * this for a command that has no `fetch_answer`. */
 call_fn command_request_plain;
 
 /* Sends a request, waits for its final reply, and appends the reply's JSON text to `out`. Sets the

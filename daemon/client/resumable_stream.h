@@ -15,7 +15,7 @@ struct resumable_stream {
     bool is_interrupted;     /* the stream was interrupted after the last reply */
 };
 
-/* Sends the request and passes each reply to `w->take`, reconnecting after temporary errors.
+/* Sends the request and passes each reply to `w->on_reply`, reconnecting after temporary errors.
  * Returns the error that has ended the stream for good. Frees the request. */
 int resumable_stream_run(struct resumable_stream *w, struct ctl_error *e);
 

@@ -160,8 +160,8 @@ void table_add_cell(struct table *t, const char *format, ...)
     buf_done(&text);
 }
 
-/* Sets `hidden` for the spare columns that have to be dropped to fit the table's width. Returns the
- * gap between the remaining columns. */
+/* Sets `hidden` for the droppable columns that have to be dropped to fit the table's width. Returns
+ * the gap between the remaining columns. */
 static size_t table_hide_columns(const struct table *t, const size_t *widths, bool *hidden)
 {
     size_t gaps = t->column_count - 1;
@@ -182,7 +182,7 @@ static size_t table_hide_columns(const struct table *t, const size_t *widths, bo
 }
 
 /* Fits the table into its maximum width: narrows the columns that may be cut, which share the free
- * space equally, and hides spare columns. Returns the gap between columns. */
+ * space equally, and hides droppable columns. Returns the gap between columns. */
 static size_t table_fit_to_width(const struct table *t, size_t *widths, bool *hidden)
 {
     size_t missing[TABLE_COLUMNS_MAX] = {0};

@@ -10,8 +10,8 @@
  *            struct stays until conn_env_reap(), which runs outside all callbacks.
  * Handshake: any stranger can begin one, and it costs a signature. Many of them in one pass of the
  *            loop would delay everything else. So only conn_env_step_handshakes() does steps of
- * handshakes,
- *            a few in each turn. A connection that waits for its step is neither read nor polled.
+ *            handshakes, a few in each turn. A connection that waits for its step is neither read
+ *            nor polled.
  * Limits:    a frame above frame_max ends the connection before memory is allocated for it. The
  *            buffer grows with the bytes that arrived, up to one frame; so does the buffer for
  *            the parts of a long frame. Per turn at most CONN_READ_BUDGET bytes are read from
@@ -87,7 +87,7 @@ struct conn {
     struct tls *tls;       /* NULL: plain */
     struct buf tls_record; /* with TLS: bytes from the queue that have to be written next */
     size_t tls_record_sent;
-    uint32_t tls_generation; /* env->era when the connection began */
+    uint32_t tls_generation; /* env->tls_generation when the connection began */
     bool is_dialled;
     bool was_connected;    /* the TCP connection exists, or has existed */
     bool speaks_plain;     /* the handshake has shown that the peer has no TLS */

@@ -8,8 +8,7 @@
  *
  * Threads:   loop thread only.
  * Callbacks: dial_start() and dial_reject_and_try_next() end with one of them, or with dial_stop().
- * `failed` may
- *            be called inside both. */
+ *            `failed` may be called inside both. */
 #ifndef RAFTD_NET_DIAL_H
 #define RAFTD_NET_DIAL_H
 

@@ -174,12 +174,12 @@ void recall_handle_failed_dial(struct link *l);  /* call it when all addresses h
 /* ---- Accepted side (inbound.c) ---- */
 
 struct inbound {
-    TAILQ_ENTRY(inbound) entry;           /* in net->strangers or net->accepted */
+    TAILQ_ENTRY(inbound) entry;           /* in net->stranger_conns or net->accepted_conns */
     SLIST_ENTRY(inbound) dead_list_entry; /* in net->dead_inbound */
     struct net *net;
     struct conn *conn; /* NULL: it has ended */
     raft_id id;        /* 0: no hello yet */
-    bool is_accepted;  /* in net->accepted, not in net->strangers */
+    bool is_accepted;  /* in net->accepted_conns, not in net->stranger_conns */
     enum node_relation relation;
     struct peer_hello *peer_hello; /* the peer's last hello; NULL: none yet */
     struct hello_tracker hello_tracker;
@@ -259,7 +259,7 @@ void net_renew_next_tls_conn(evutil_socket_t fd, short what, void *arg);
 /* Stores our own hello, encoded once for each kind of peer. Non-members get a version with fewer
  * fields. */
 void net_store_hello(struct net *n, const struct peer_hello *hello);
-/* Refreshes our stored hello from net_ops.greeting(), before it is sent to a new node. */
+/* Refreshes our stored hello from net_ops.get_own_hello(), before it is sent to a new node. */
 void net_refresh_hello(struct net *n);
 /* Queues our hello on a connection. Returns false if the queue is full, because the peer does not
  * read. */

@@ -27,7 +27,8 @@ struct config_file_reader {
     struct cert_poll *cert_poll; /* if not NULL, the job checks certificates instead of reading */
     mono_ms
         counts_as_hung_at; /* when the read counts as hung; 0 if none runs, or it already does */
-    uint32_t covered_status_count; /* how many of s->views arrived before the running read */
+    /* how many of s->pending_status arrived before the running read */
+    uint32_t covered_status_count;
     bool is_reload_pending, is_check_pending;
     mono_ms delay_stop_until; /* a stop waits for a reload until then; 0 if it does not wait */
     bool has_delayed_stop;    /* further reloads do not delay the stop */

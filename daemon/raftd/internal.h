@@ -125,7 +125,8 @@ void raftd_warn_of_user_prefixes(const struct config *config, struct buf *out);
  * -RD_ECONFIG, or -EAGAIN if a file has changed since it was checked. */
 int raftd_api_open(struct server *s);
 
-/* file_reader.c: keeps s->file, releases s->views, and reloads if s->reload_wanted is set */
+/* file_reader.c: keeps s->config_file, releases s->pending_status, and reloads if
+ * s->reload_wanted is set */
 struct raftd_config_read { /* one read of the configuration, and of the files that it names */
     const struct config_source *source;
     struct config active_config; /* a copy of the configuration in force */

@@ -17,7 +17,7 @@ bool store_is_same_file(const struct stat *a, const struct stat *b)
 }
 
 /* Detects a truncation or a `cp` over the open file, which both keep the inode, and records it in
- * `f->harm`. */
+ * `f->damage_text`. */
 static void detect_truncate_or_overwrite(struct store_open_file *f, const struct stat *open)
 {
     const uint64_t commit = f->is_lmdb ? store_pages_last_commit(f->fd) : 0;

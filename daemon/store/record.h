@@ -6,12 +6,13 @@
  *   boot  u32 crc, u32 zero, u64 incarnation
  *   used  u32 crc, u32 zero, the version of the raftd that started last
  *   base  u32 crc, u32 zero, a point: the log begins after it
- *   jrn   u32 crc, u32 pages, u64 number, u32 page, u32 zero, u64 held: struct
- * store_journal_position
+ *   jrn   u32 crc, u32 pages, u64 number, u32 page, u32 zero, u64 held:
+ *         struct store_journal_position
  *   applied (in state/)  u32 crc, u32 flags (1: came as a snapshot), u64 revision, u64 digest,
  *         a point
- *   summary (in state/)  bytes that came with the last checkpoint. They have a checksum of their
- * own A point: u64 index, u64 term, u64 chain, u64 membership index, the membership
+ *   summary (in state/)  bytes that came with the last checkpoint. They have a checksum of
+ *         their own
+ * A point: u64 index, u64 term, u64 chain, u64 membership index, the membership
  *
  * Log records (database `log`, key u64 index in the machine's byte order). The CRC covers the index
  * and the rest:

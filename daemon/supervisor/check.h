@@ -14,7 +14,8 @@ struct check {
     struct subprocess checker;
     uint64_t
         notified_starts; /* starts of the program that the checker knows of; 0 while it is idle */
-    struct checker_report last_report; /* a standby's last result; `began` is 0 before the first */
+    /* a standby's last result; `check_started_at` is 0 before the first */
+    struct checker_report last_report;
     struct checker_report failed_move_check; /* the last failed run for a planned move */
     mono_ms failed_move_valid_until;         /* until this time, that run overrides `last_report` */
     mono_ms started_at; /* when the checker, or the checks of a holder, started */

@@ -61,7 +61,7 @@ uint64_t standby_chosen_revision(const struct state *state, const struct state_k
 
 struct standby_obstacle_texts {
     uint32_t obstacle;
-    const char *refusal; /* continues the phrase "the waiting contestant" */
+    const char *refusal; /* continues a sentence whose subject is the waiting candidate */
     const char *state;   /* a host's state in the views, also for programs */
     const char *why;     /* follows that state; NULL if the candidate gives its own reason */
 };

@@ -47,7 +47,7 @@ struct etcd_status etcd_status_for_client(const struct etcd_method *method, cons
                                           const struct call_error *error);
 
 /* Returns the handler to run for a JSON request: the method itself, or a refusal that sends the
- * client to another member. `moves_on` is as in struct call. */
+ * client to another member. `moves_on` is as `retries_elsewhere` in struct call. */
 const struct method *etcd_handler_or_redirect(const struct call_engine *calls,
                                               const struct etcd_method *method, bool moves_on);
 

@@ -7,7 +7,7 @@
 enum { SKEW_MS = 1000 }; /* a smaller difference between two clocks may be message delay */
 
 static_assert((sizeof(struct audit_record) + 32) * AUDIT_LOG_MAX <= AUDIT_LOG_BYTES_MAX,
-              "all orders fit");
+              "all audit records fit");
 
 const struct audit_record *audit_log_find(const struct audit_log *o, uint64_t id)
 {

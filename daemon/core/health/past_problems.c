@@ -23,7 +23,7 @@ enum {
 };
 
 static_assert((int)PAST_PROBLEMS_MAX >= (int)PROBLEMS_MAX + (int)PROBLEM_OVERFLOW_MAX,
-              "each problem of a look has a place");
+              "each problem of a scan has a slot");
 static_assert((2 * PAST_PROBLEMS_MAX + PAST_MINOR_MAX) *
                       (PROBLEM_SUBJECT_SIZE + PROBLEM_TEXT_SIZE + 128) <=
                   PAST_PROBLEMS_BYTES_MAX,

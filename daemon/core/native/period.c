@@ -49,8 +49,8 @@ static bool is_over_a_period_later(uint64_t time, uint64_t earlier, uint64_t eve
 }
 
 /* Returns true if `fired` comes from a clock that is far from that of the last run. A clock that is
- * ahead cannot be distinguished from a long pause of the job, unless `last->ahead` has recorded
- * it. */
+ * ahead cannot be distinguished from a long pause of the job, unless `last->fast_clock_last_time`
+ * has recorded it. */
 static bool is_clock_skewed(const struct job_run_times *last, uint64_t every_ms, uint64_t fired)
 {
     return is_over_a_period_later(last->timer_fired_at, fired, every_ms) ||

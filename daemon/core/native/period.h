@@ -25,8 +25,8 @@ enum period_decision {
 
 /* Decides whether a job whose timer fired at `fired` is due. `every_ms` is 0 for calendar months in
  * UTC. `last` is NULL if the job has never run. `next` gets the times to store, with the new run if
- * one is due. After PERIOD_OTHER_CLOCK they belong to the last run, and are stored if `waits` has
- * changed. */
+ * one is due. After PERIOD_OTHER_CLOCK they belong to the last run, and are stored if
+ * `skew_seen_at` has changed. */
 enum period_decision period_evaluate(const struct job_run_times *last, uint64_t every_ms,
                                      uint64_t fired, struct job_run_times *next);
 /* Returns true if `fired` is so close to the last run that it cannot come from a very different

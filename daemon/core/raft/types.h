@@ -144,7 +144,7 @@ struct raft_change {
     raft_index trial_entry_index;
     raft_id learner_to_promote;      /* DEMOTE: this learner gets `auto_promote`; 0: none */
     bool auto_promote;               /* ADD: becomes a voter when it has caught up */
-    struct uuid store_id;            /* ADD, TAKE_UP */
+    struct uuid store_id;            /* ADD, ACCEPT_INVITE */
     char address[RAFT_ADDRESS_SIZE]; /* ADD, ADDRESS */
 };
 
@@ -207,8 +207,8 @@ enum raft_transfer_decline {
  *   READ_INDEX  follower's                                  seq identifies the request
  *   ..._REPLY   leader's      the read index                reject: not the leader, ask again
  *   TIMEOUT_NOW leader's      last log index last log term  hold_ms
- *   ..._REPLY   target's      its last index its last term  reject, hint (enum
- * raft_transfer_decline)
+ *   ..._REPLY   target's      its last index its last term  reject, hint
+ *                                                           (enum raft_transfer_decline)
  *   CLAIMS_LEFT of the leadership that was given up         seq of its TIMEOUT_NOW, hold_ms
  *   SNAPSHOT    leader's      of the snapshot, its term     offset, data, done: the last piece
  *   ..._REPLY   receiver's    of the snapshot               offset: bytes it has

@@ -8,8 +8,8 @@
  * - lease-ID-0, CANDIDATE_FLAG_MEMBER: written when the candidate enters or renews.
  * - lease-ID-1, CANDIDATE_FLAG_EVICTED: written by `evict`, `recover` and `restore`.
  * - lease-ID-2, CANDIDATE_FLAG_ASKED: written by a planned move.
- * - lease-ID-3, CANDIDATE_FLAG_CHOSEN: written by a planned move or the candidate, until its work
- * runs.
+ * - lease-ID-3, CANDIDATE_FLAG_CHOSEN: written by a planned move or the candidate, until its
+ *   work runs.
  * - note-HASH-ID-, a status record (status_record.h): written when the candidate enters or renews.
  *
  * The other keys are:

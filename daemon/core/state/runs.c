@@ -1,8 +1,8 @@
-/* The value: u8 phase, u8 follows_clock_jump, u32 member, u32 status, u64 id, fence, every_ms,
- * began_ms, took_ms, fired, time_in_period, waits and ahead, u8 size, the host, u64
- * last_success_at_ms, u32 earlier_failures. Records stored by 0.3.0 lack the last two. Later
- * versions may append fields. Its size does not change during a run, so the quota never refuses the
- * end. */
+/* The value: u8 phase, u8 follows_clock_jump, u32 member, u32 status, u64 id, fence, period_ms,
+ * started_at_ms, duration_ms, timer_fired_at, time_in_period, skew_seen_at and
+ * fast_clock_last_time, u8 size, the host, u64 last_success_at_ms, u32 earlier_failures. Records
+ * stored by 0.3.0 lack the last two. Later versions may append fields. Its size does not change
+ * during a run, so the quota never refuses the end. */
 #include "core/state/runs.h"
 
 #include "core/state/lock_keys.h"

@@ -12,8 +12,7 @@
  *             u64 mod revision, u64 version, u64 lease, u32 value size, value
  *   summary   u32 0xffffffff, all that is known of earlier revisions (summary.h), u32 crc
  *   remains   for each of their revisions (remains.h), from the newest one back: u64 its number,
- * and
- *             the revision as above. Files stored before 0.8.0 lack them
+ *             and the revision as above. Files stored before 0.8.0 lack them
  *
  * A checkpoint and a snapshot begin with: u64 revision, u64 digest of the keys, the summary of the
  * revisions before that one, u32 crc. The bytes above follow, without an owner and with their own

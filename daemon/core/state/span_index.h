@@ -10,7 +10,8 @@
 struct span_list { /* ranges are sorted by key, then by end */
     struct span_row *rows;
     uint32_t count, capacity;
-    uint32_t linked_row_count; /* the number of rows at the beginning whose `wider` is up to date */
+    /* the number of rows at the beginning whose `previous_wider_row` is up to date */
+    uint32_t linked_row_count;
 };
 
 struct span_index { /* all zeros: empty */

@@ -152,8 +152,8 @@ static struct cursor skip_to_unit_list(struct cursor parts)
     return parts;
 }
 
-/* The hash does not cover the order of the units, so `parts` is compared too. That text may be
- * truncated or missing. */
+/* The hash does not cover the order of the units, so `setup_description` is compared too. That text
+ * may be truncated or missing. */
 bool status_record_same_setup(const struct status_record *a, const struct status_record *b)
 {
     const struct cursor x = skip_to_unit_list(a->setup_description),

@@ -8,7 +8,7 @@
 
 enum { WORDS = SUMMARY_KEY_SIZE / 8, HINT_BITS = 12, MERGES_MIN = SUMMARY_PARTS_MAX / 4 };
 
-static_assert(WORDS == 6, "cut_set() and mask_of() are written for this size");
+static_assert(WORDS == 6, "padded_key_set() and prefix_mask() are written for this size");
 
 /* A key that is truncated or padded with zeros to SUMMARY_KEY_SIZE. Two keys keep their order, or
  * become equal. */

@@ -31,7 +31,7 @@ void window_set_done(struct request_window_set *set);
 
 enum request_dedup_result {
     WINDOW_NEW,      /* apply it, then window_add_result() */
-    WINDOW_REPEATED, /* `first` is the earlier result, with `repeated` set */
+    WINDOW_REPEATED, /* `first` is the earlier result, with `is_duplicate` set */
     WINDOW_DROPPED,  /* answer -RD_EUNKNOWN_OUTCOME */
     WINDOW_INVALID,  /* answer -RD_EINVALID */
 };

@@ -33,7 +33,7 @@ void peer_encode_fragment(const uint8_t *piece, size_t size, struct buf *out);
  * - -RD_ECORRUPT if the checksum is wrong.
  * - -RD_EPROTOCOL if a field is invalid.
  * In the last three cases there is nothing to free. The caller decides whether the frame must have
- * a checksum (is_summed).
+ * a checksum (`has_checksum`).
  *
  * Every field is checked: types, counts, ids in 1..2^32-1, sizes, numbers below 2^63, error
  * numbers, and text (UTF-8 without NUL). Entries get consecutive indexes after the previous index.

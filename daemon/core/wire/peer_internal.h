@@ -60,13 +60,13 @@ int peer_leases_decode(const Raftd__Peer__Leases *m, const struct frame *frame,
 void peer_raft_encode(const struct raft_msg *msg, struct buf *out);
 int peer_raft_decode(const Raftd__Peer__Raft *m, const struct frame *frame, struct peer_msg *out);
 
-/* Builds the protobuf message for a member's instance list, and subtracts its size from `*room`.
- * Returns NULL if `row` is NULL or the message does not fit. The message borrows the names from
- * `row`; free it with mem_free(). */
+/* Builds the protobuf message for a member's instance list, and subtracts its size from
+ * `*bytes_left`. Returns NULL if `row` is NULL or the message does not fit. The message borrows the
+ * names from `row`; free it with mem_free(). */
 Raftd__Peer__Row *peer_instances_encode(const struct blob *row, size_t *bytes_left);
 /* Adds to an encoded instance list, which may be NULL, the facts of those instances that fit into
- * `*room`. Call it after all lists are encoded, because the choice of the leader needs the lists,
- * whereas the facts are only displayed. */
+ * `*bytes_left`. Call it after all lists are encoded, because the choice of the leader needs the
+ * lists, whereas the facts are only displayed. */
 void peer_instances_add_facts(Raftd__Peer__Row *message, const struct blob *row,
                               size_t *bytes_left);
 /* Decodes a member's instance list into a blob, of which the caller gets one reference. Returns
@@ -74,8 +74,8 @@ void peer_instances_add_facts(Raftd__Peer__Row *message, const struct blob *row,
 struct blob *peer_instances_decode(const Raftd__Peer__Row *m);
 
 /* Builds the protobuf message for a member's findings, problem start times and service records, and
- * subtracts its size from `*room`, where it always fits. Returns NULL if there is nothing to send.
- * Free the message with mem_free(). */
+ * subtracts its size from `*bytes_left`, where it always fits. Returns NULL if there is nothing
+ * to send. Free the message with mem_free(). */
 Raftd__Peer__Problems *peer_problems_encode(const struct peer_problems *p, size_t *bytes_left);
 struct peer_problems peer_problems_decode(const Raftd__Peer__Problems *m);
 

@@ -26,7 +26,7 @@
  * connection is closed, which also ends its watches. A client that broke the protocol has 3 s to
  * read the reason.
  *
- * Ownership: a call lives until its last reply, or until cancel(). */
+ * Ownership: a call lives until its last reply, or until cancel_call(). */
 #ifndef RAFTD_PORTS_ADMIN_ADMIN_H
 #define RAFTD_PORTS_ADMIN_ADMIN_H
 
@@ -139,7 +139,7 @@ void admin_drop_slow_streams(struct admin *a);
 void admin_answer(struct admin_call *call, int code, uint32_t leader, const char *message,
                   const void *json, size_t json_size);
 /* Queues a reply that more replies will follow. Returns false if the client is gone or too slow and
- * is being disconnected, in which case cancel() follows. */
+ * is being disconnected, in which case cancel_call() follows. */
 bool admin_answer_more(struct admin_call *call, const void *json, size_t json_size);
 
 /* Returns how many bytes of replies are still buffered for the call's connection. The caller should
@@ -161,7 +161,7 @@ void admin_visit_applications(struct admin *a,
 /* Returns the pid of the client of `app`, which must come from admin_visit_applications(). */
 pid_t admin_application_pid(const struct application *app);
 
-/* Stores the server's token in the call, so that cancel() can find the server's request. */
+/* Stores the server's token in the call, so that cancel_call() can find the server's request. */
 void admin_call_set_token(struct admin_call *call, uint64_t token);
 uint64_t admin_call_token(const struct admin_call *call);
 /* Returns the `handler_data` of the call's command. */

@@ -1,7 +1,7 @@
 /* internal.h - struct admin, for the files of this directory only.
  *
- * A callback frees nothing. It marks a connection that ends as `doomed`; admin_free_closed_conns()
- * cancels its calls and frees it. */
+ * A callback frees nothing. It marks a connection that ends with `awaits_free`;
+ * admin_free_closed_conns() cancels its calls and frees it. */
 #ifndef RAFTD_PORTS_ADMIN_INTERNAL_H
 #define RAFTD_PORTS_ADMIN_INTERNAL_H
 
@@ -46,13 +46,13 @@ enum {
 
 struct admin_conn {
     LIST_ENTRY(admin_conn) link;              /* admin->conns */
-    TAILQ_ENTRY(admin_conn) flush_link;       /* admin->dirty, while `dirty` */
-    TAILQ_ENTRY(admin_conn) input_queue_link; /* admin->queue, while `has_queued_input` */
+    TAILQ_ENTRY(admin_conn) flush_link;       /* admin->conns_to_flush, while `needs_flush` */
+    TAILQ_ENTRY(admin_conn) input_queue_link; /* admin->input_queue, while `has_queued_input` */
     TAILQ_ENTRY(admin_conn)
     overflow_link; /* in the list of overflow connections, while it is one */
     LIST_ENTRY(admin_conn)
-    not_reading_link; /* admin->stalled, while `is_read_paused` or `input_ended` */
-    LIST_ENTRY(admin_conn) to_free_link; /* admin->doomed, while `doomed` */
+    not_reading_link; /* admin->not_reading_conns, while `is_read_paused` or `input_ended` */
+    LIST_ENTRY(admin_conn) to_free_link; /* admin->conns_to_free, while `awaits_free` */
     struct admin *admin;
     uint64_t client_id; /* counts up from 1 */
     int fd;

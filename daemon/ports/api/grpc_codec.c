@@ -25,7 +25,7 @@ struct encode_nesting_level { /* a message of which only some parts are encoded 
 struct piecewise_encoder {
     struct pool pool;
     struct encode_nesting_level *innermost_level;
-    struct cursor pending_bytes; /* the bytes that follow the parcel's `ready` */
+    struct cursor pending_bytes; /* the bytes that follow grpc_outgoing.encoded_bytes */
     uint8_t piece_buffer[HEADER_MAX + GRPC_PIECE_MAX];
 };
 

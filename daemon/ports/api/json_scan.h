@@ -35,8 +35,8 @@ struct json_scan {
     uint32_t count, capacity;
 };
 
-bool scan_has_more(
-    struct json_scan *s); /* Skips white space, and returns true if any input is left. */
+/* Skips white space, and returns true if any input is left. */
+bool scan_has_more(struct json_scan *s);
 /* Splits the next JSON value into `s->tokens`. Returns 0, -RD_ETOO_LARGE, or -RD_EINVALID with the
  * reason in `s->problem`. */
 int scan_value(struct json_scan *s);

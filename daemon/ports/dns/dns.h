@@ -2,9 +2,8 @@
  *
  * Threads:   loop thread only.
  * Limits:    a turn reads DNS_READS_MAX packets from each socket. While DNS_WAITING_MAX queries
- * wait
- *            for dns_answer(), another one gets SERVFAIL. An answer has at most 512 bytes.
- * Ownership: a query exists from dns_config.ask until dns_answer() or dns_close(). */
+ *            wait for dns_answer(), another one gets SERVFAIL. An answer has at most 512 bytes.
+ * Ownership: a query exists from dns_config.on_query until dns_answer() or dns_close(). */
 #ifndef RAFTD_PORTS_DNS_DNS_H
 #define RAFTD_PORTS_DNS_DNS_H
 

@@ -90,7 +90,7 @@ struct http_server_config {
     struct http_client_filter client_filter;
     void *callback_arg;
     /* These two run within libevent's callbacks or a turn, so they only queue. on_request() returns
-     * the request's owner, which on_gone() gets when the connection ends. */
+     * the request's owner, which on_client_gone() gets when the connection ends. */
     void *(*on_request)(void *user, struct http_request *r);
     void (*on_client_gone)(void *owner);
     /* Appends the JSON of a refusal, and returns the status to send. `begin` has the first bytes
@@ -231,8 +231,8 @@ void http_reply(struct http_request *r, int status, const char *type, const stru
  * then sees the body, and a program sees a failed connection. */
 void http_reply_truncated(struct http_request *r, int status, const char *type,
                           const struct buf *body);
-/* Makes a client that closes its sending side count as gone, so that on_gone() reports it. Use it
- * for an answer that may take long. */
+/* Makes a client that closes its sending side count as gone, so that on_client_gone() reports it.
+ * Use it for an answer that may take long. */
 void http_cancel_at_eof(struct http_request *r);
 void http_stream_begin(struct http_request *r, const char *type);
 /* Begins an answer with status 200 and a body of `size` bytes, which http_stream_put() then sends

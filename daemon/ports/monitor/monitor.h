@@ -9,9 +9,10 @@
  *            unread is disconnected.
  *            Viewers (streams of the overview) are counted apart: at most MONITOR_VIEWERS_MAX, and
  *            at most `max_watchers`. A slow viewer misses overviews.
- *            At most MONITOR_CHECKS_MAX checks of locks wait for their answer; another one gets
- * 503. Ownership: a call exists from monitor_ops.status, .members or .check_lock until its
- * answer. */
+ *            At most MONITOR_CHECKS_MAX checks of locks wait for their answer; another one
+ *            gets 503.
+ * Ownership: a call exists from monitor_ops.answer_status, .answer_members or .check_lock until its
+ *            answer. */
 #ifndef RAFTD_PORTS_MONITOR_MONITOR_H
 #define RAFTD_PORTS_MONITOR_MONITOR_H
 

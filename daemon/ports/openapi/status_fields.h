@@ -15,8 +15,7 @@
  *   ROW_FLAG (name, value, help)                               left out for false
  *   ROW_OBJECT (name, help, rows)                              a nested object
  *   ROW_OBJECT_IF (name, condition, help, rows)                null if the condition is false
- *   ROW_OBJECTS (name, item, array, count, help, rows)         a list; `item` points to each
- * element
+ *   ROW_OBJECTS (name, item, array, count, help, rows)         a list; `item` points to an element
  *   ROW_CUSTOM (name, type, writer, value, help)               written by writer(j, key, value)
  *   ROW_WRITTEN_BY (call, schema entries)                      the call writes the key as well */
 #ifndef RAFTD_PORTS_OPENAPI_STATUS_FIELDS_H

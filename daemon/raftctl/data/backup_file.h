@@ -1,8 +1,8 @@
 /* backup_file.h - the format of backup files: "raftd backup", u32 format, then pieces until the
  * end:
  *
- *   u32 size, u32 crc (CRC32C of size and piece), the piece: a byte (enum stream_piece_kind), its
- * bytes
+ *   u32 size, u32 crc (CRC32C of size and piece), the piece: a byte (enum stream_piece_kind),
+ *   its bytes
  *
  * core/state/stream.h describes the pieces: origin, head, any number of rows, tail. All numbers are
  * little-endian. The format is the level of the state, 1 to 3. Another layout needs a new

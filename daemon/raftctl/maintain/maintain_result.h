@@ -17,7 +17,7 @@ struct maintain_state {
     bool has_returned; /* the work is done, and returning the permit was tried */
     bool warned_of_clients;
     mono_ms timeout_at, work_began_at, next_reminder_at;
-    mono_ms last_check_at; /* for `is_check_old` */
+    mono_ms last_check_at; /* the check counts as old after CHECK_OLD_MS */
     uint32_t back_off_ms;
     struct buf reason, last_wait_text; /* of this wait; of the last printed one, without times */
     int exit_code;                     /* exit status of the last program */

@@ -17,7 +17,7 @@ void screen_size(uint32_t *columns, uint32_t *rows);
 void screen_draw(const struct styled_lines *p);
 
 /* Waits for a key, until `fd` (-1: none) is readable, or for `ms`. Keys change the view, and a
- * closed terminal sets view->quit. Returns true if the screen has to be drawn again. */
+ * closed terminal sets view->should_quit. Returns true if the screen has to be drawn again. */
 bool screen_wait_and_handle_keys(int fd, uint64_t ms, struct view *view);
 
 #endif

@@ -37,8 +37,8 @@ struct
 /* Answers the request with commands_reply() or commands_reply_error(), or sends one of several
  * replies. `s->json` is empty. */
 typedef void commands_answer_fn(struct server *s, struct command_slot *slot);
-/* ANSWERED_BY() wraps such a function as the `detail` of a command, and ANSWER_OF() gets it back
- * from a call. */
+/* ANSWERED_BY() wraps such a function as the `handler_data` of a command, and ANSWER_OF() gets it
+ * back from a call. */
 #define ANSWERED_BY(answer) (&(commands_answer_fn *const){answer})
 #define ANSWER_OF(call) (*(commands_answer_fn *const *)admin_call_handler_data(call))
 
@@ -119,12 +119,12 @@ void commands_lock_states_turn(struct server *s);
 /* Returns when the requests for the state of a lock need their next read, or UINT64_MAX. */
 mono_ms commands_lock_states_due(const struct server *s);
 
-/* status.c: discards the rendered answers in s->shown, because the node has changed. */
+/* status.c: discards the rendered answers in s->cached_answers, because the node has changed. */
 void commands_status_invalidate(struct server *s);
 void commands_web_status(void *server, struct monitor_call *call);
 void commands_web_members(void *server, struct monitor_call *call);
-/* Asks the node for the leader's report for the first `count` requests in s->views, and removes
- * them from that queue. Call it within a turn. */
+/* Asks the node for the leader's report for the first `count` requests in s->pending_status, and
+ * removes them from that queue. Call it within a turn. */
 void commands_ask_leader_report(struct server *s, uint32_t count);
 
 /* audit.c: creates an audit record for the request, unless it is one step of a command that is

@@ -11,12 +11,13 @@
 
 enum application_end_kind { LOSS_NONE, LOSS_STOPPED, LOSS_FAILED, LOSS_MAJORITY };
 
-/* Returns whether the application runs or waits on `member`, and how it recently ended there. */
 struct application_instance { /* the instance of an application on one member */
     bool is_running, is_standby;
     enum application_end_kind last_end_kind;
     uint32_t ended_ms_ago; /* time since that loss */
 };
+
+/* Returns whether the application runs or waits on `member`, and how it recently ended there. */
 struct application_instance application_instance_on(const struct report_status *s,
                                                     const struct application_row *r,
                                                     raft_id member);

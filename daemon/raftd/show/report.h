@@ -242,7 +242,6 @@ void report_put_overview(struct buf *out, const struct report_overview *o);
 void report_put_leader_history(struct buf *out, const struct leader_history *c,
                                const struct report_members *m, uint64_t now_ms);
 
-/* Appends the JSON answer of /v1/leader. */
 struct report_http_leader { /* the additional fields of /v1/leader */
     struct uuid cluster;
     raft_id node_id;
@@ -251,6 +250,8 @@ struct report_http_leader { /* the additional fields of /v1/leader */
         *no_leader_reason; /* why no leader is known, as a word for programs; NULL: one is known */
     uint64_t etag;
 };
+
+/* Appends the JSON answer of /v1/leader. */
 void report_put_http_leader(struct buf *out, const struct node_status *p,
                             const struct report_http_leader *w);
 

@@ -15,8 +15,8 @@
  * work, so the guardian first waits for them. The deadline applies to that wait, too.
  *
  * After GUARD_GONE the guardian stays until guard_kill_guardian(). If raftctl dies before that, the
- * guardian calls `orphaned` (spawn.h), which releases a lock. A guardian without a program does
- * only this, or calls `enforce` where it would send SIGKILL.
+ * guardian calls `on_raftctl_died` (spawn.h), which releases a lock. A guardian without a program
+ * does only this, or calls `kill_at_deadline` where it would send SIGKILL.
  *
  * The guardian never reaps the program itself. When the guardian has ended, raftctl inherits the
  * program and reaps it. Until then the id of the process group cannot be reused, so both may kill
@@ -24,9 +24,9 @@
  *
  * If the guardian dies, the kernel kills the program and its own group.
  *
- * A kill must not wait for a disk. So a guardian with a program or with `enforce` locks its memory,
- * and until the kill it uses only what pin.h lists. If the guardian of a program cannot lock its
- * memory, the kernel kills it at watchdog_kill_at, unless it has sent SIGKILL by then.
+ * A kill must not wait for a disk. So a guardian with a program or with `kill_at_deadline` locks
+ * its memory, and until the kill it uses only what pin.h lists. If the guardian of a program cannot
+ * lock its memory, the kernel kills it at watchdog_kill_at, unless it has sent SIGKILL by then.
  *
  * Limits: processes outside the program's own group are signalled one by one. The guardian cannot
  * kill processes that run as another user (sudo).

@@ -26,8 +26,8 @@ void standing_mark_turn_failed(const struct step *x);
 /* Forgets this host's failed turn as a holder, so that it may be tried again. */
 void standing_allow_new_turn(const struct step *x);
 
-/* Makes this host leave the queue and wait outside it for the reason `why`. See struct
- * error_details for `public_why`. */
+/* Makes this host leave the queue and wait outside it for the reason `why`. `public_why` is as
+ * `public_reason` in struct error_details. */
 void standing_leave_queue(const struct step *x, const char *why, const char *public_why);
 /* Like standing_leave_queue(), but the host also stays outside the queue for a back-off time. */
 void standing_leave_with_backoff(const struct step *x, const char *why, const char *public_why);

@@ -82,12 +82,12 @@ struct tenure { /* the state of one place in the queue, and so of one fencing to
     uint64_t term;           /* these three are from the last answer */
     uint32_t node;
     char cluster_id[64];
-    bool is_asked_to_step_down, is_start_awaited; /* as in struct answer */
+    bool is_asked_to_step_down, is_start_awaited; /* as in struct query_answer */
     bool is_member_leader;                        /* as in the last EVENT_FITNESS */
     struct retry move_backoff; /* back-off of the requests to move the lock to the leading member */
-    char grace_limit_setting[64]; /* as in struct answer; "" if none */
-    bool is_served_elsewhere;     /* as in struct answer */
-    uint64_t attach_timeouts;     /* as in struct answer, but never decreases */
+    char grace_limit_setting[64]; /* as in struct query_answer; "" if none */
+    bool is_served_elsewhere;     /* as in struct query_answer */
+    uint64_t attach_timeouts;     /* as in struct query_answer, but never decreases */
     bool is_paused; /* the lock is paused on this member, and the operator runs the service */
     bool has_waited_in_queue; /* this host has waited behind another holder */
     bool is_replaced;         /* the lock is lost, and the next holder may be starting */
@@ -100,7 +100,8 @@ struct tenure { /* the state of one place in the queue, and so of one fencing to
     enum { FAILURE_NONE, FAILURE_IS_NEW, FAILURE_IS_SENT, FAILURE_IS_TOLERATED } check_failure;
     char failure_why[512];
 
-    /* as in struct answer; the last choice that this host has confirmed */
+    /* `planned_move_id` is as in struct query_answer. `confirmed_move_id` is the last planned move
+     * that this host has confirmed. */
     uint64_t planned_move_id, confirmed_move_id;
     bool has_begun_retest; /* the consultation that precedes a request for the lock has begun */
     bool has_printed_prefer_delay; /* the delay of that request after failures was printed */
@@ -114,7 +115,7 @@ struct tenure { /* the state of one place in the queue, and so of one fencing to
     /* the resource is up, but still starting or restarting */
     bool resource_unready[SUPERVISOR_RESOURCES_MAX];
     char unready_reason[256];          /* why a resource is not ready; "" if no reason is known */
-    const char *public_unready_reason; /* as `public_why` in struct error_details */
+    const char *public_unready_reason; /* as `public_reason` in struct error_details */
     uint32_t unready_resource;         /* the index of that resource */
     bool has_become_ready;             /* all resources have become ready */
     mono_ms became_ready_at;           /* when `has_become_ready` became true */
@@ -179,7 +180,7 @@ struct supervisor { /* read-only outside this directory */
 
     /* This host's standing in the queue (standing.h) */
     char unfit_text[1024];         /* why this host stays outside the queue; "" if it does not */
-    const char *public_unfit_text; /* as `public_why` in struct error_details */
+    const char *public_unfit_text; /* as `public_reason` in struct error_details */
     char check_error[256];         /* why the check fails on this host; "" if it does not */
     char stuck_unit_text[256];     /* as in the last EVENT_FITNESS; "" if none */
     bool has_passed_as_standby;    /* the check has passed while this host was a standby */

@@ -1,4 +1,4 @@
-/* mount_signal_users.h - the processes that keep a mount busy. Threads: one. */
+/* mount_users.h - the processes that keep a mount busy. Threads: one. */
 #ifndef RAFTD_SUPERVISOR_UNITS_MOUNT_USERS_H
 #define RAFTD_SUPERVISOR_UNITS_MOUNT_USERS_H
 

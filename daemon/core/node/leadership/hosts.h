@@ -16,7 +16,7 @@ struct reported_host {
     raft_id id; /* 0 if this slot is free */
     struct peer_host host;
     struct blob *instance_list; /* its instance list (one reference); NULL if not reported */
-    mono_ms reported_at;        /* when `host` and `row` were reported */
+    mono_ms reported_at;        /* when `host` and `instance_list` were reported */
     raft_term received_in_term; /* the term that this node led at that time; 0 if it did not lead */
     mono_ms reliable_since;     /* since when, in that term, it has asked in time and could write */
 };

@@ -198,9 +198,8 @@ void copies_confirm_self_original(struct node *n, raft_id from)
     }
 }
 
-/* ---- Encoding: refused_at_index, the row count, the rows, and a checksum that covers format and
- * store
- * ---- */
+/* ---- Encoding: refused_at_index, the row count, the rows, and a checksum that covers format
+ * and store ---- */
 
 enum { FORMAT = 1, ROW_BYTES = 4 + sizeof(struct uuid) + 8 + 8 + 4 };
 static_assert(8 + 1 + NODE_ADDRESSES_MAX * ROW_BYTES + 4 <= NODE_COPIES_BYTES_MAX,

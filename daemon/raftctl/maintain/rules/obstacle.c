@@ -11,7 +11,7 @@ static const struct {
     enum obstacle_response reactions[PLANNED_STEPS];
     enum obstacle_response unforceable_reaction; /* --force does not turn this reaction into a warning */
 } rows[OBSTACLES] = {
-    /*                                          maintain drain   remove  demote   firm */
+    /*                                          maintain drain   remove  demote   despite --force */
     [OBSTACLE_FEW_VOTERS]   = {"few_voters",   {REFUSE,  NONE,   NONE,   NONE},   NONE},
     [OBSTACLE_FILES]        = {"files",        {REFUSE,  WARN,   NONE,   NONE},   NONE},
     [OBSTACLE_OUT_OF_TOUCH] = {"out_of_touch", {WAIT,    REFUSE, WARN,   NONE},   WAIT},

@@ -48,7 +48,7 @@ struct unit_report {
 
 enum unit_action {
     UNIT_ACTION_NONE,
-    UNIT_ACTION_POLL, /* polls the units with `is_asked` */
+    UNIT_ACTION_POLL, /* polls the units with `is_in_poll` */
 
     /* These actions have a result. Most apply to the units with `is_action_target`. Those up to
      * UNIT_ACTION_RELOAD belong to the discovery of units */
