@@ -52,7 +52,7 @@ def test_form_write_hand_over_restart(secure):
         assert status["ca_expires_in_s"] > 3600 * 86400
         assert re.fullmatch(r"20\d\d-\d\d-\d\dT\d\d:\d\d:\d\dZ", status["cert_not_after"])
         assert "raftd_tls_certificate_expiry_timestamp_seconds 1" in node.get("/metrics").text
-    assert re.search("tls       on, certificate expires in (89|90) days, auth", leader.run("status", text=True).stdout)
+    assert re.search("tls       on, certificate expires in (89|90) days, CA", leader.run("status", text=True).stdout)
     assert leader.ok("step-down")["from"] == leader.id
     for node in secure:
         node.restart()

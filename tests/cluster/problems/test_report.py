@@ -75,7 +75,7 @@ def test_a_report_has_a_day_with_the_failed_check_and_the_crash(node):
 
 @pytest.mark.skipif(bool(cgroups.why_unavailable()) or not as_nobody(), reason="needs cgroups and a second user")
 @pytest.mark.skipif(".service" in cgroups.own_group(), reason="the tests run in a service")
-def test_a_report_names_the_units_of_applications_with_rights(node):
+def test_a_report_names_the_units_of_privileged_applications(node):
     with cgroups.Group() as top, cgroups.Group(top, "billing.service") as ours, \
             cgroups.Group(top, "game.service") as guest, \
             Exec(node, "sleep", "600", options=["--name", "billing"], prefix=ours.command()), \
@@ -83,7 +83,7 @@ def test_a_report_names_the_units_of_applications_with_rights(node):
         wait_until(lambda: len(node.status()["applications"]) == 2, 30, "both are connected")
         done, sections = report(node)
         assert "add --unit" not in report(node, "--unit", "billing", node.dir / "second")[0].stderr
-    assert section(sections, "units of applications") == "billing.service"
+    assert section(sections, "units of privileged applications") == "billing.service"
     assert "add --unit billing.service" in done.stderr
     assert "_COMM=raftctl + UNIT=billing.service\n" in section(sections, "journal of raftctl") + "\n"
 
