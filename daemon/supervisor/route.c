@@ -105,7 +105,7 @@ static int start_runner(struct route *r, const struct resource_context *c)
     return code;
 }
 
-static void send_command(struct route *r, const struct resource_context *c)
+static void send_call_to_runner(struct route *r, const struct resource_context *c)
 {
     const struct deadline *d = &c->supervisor->tenure.deadline;
 
@@ -123,7 +123,7 @@ static void start_call(struct route *r, const struct resource_context *c,
     if (!r->runner.pid && start_runner(r, c)) {
         handle_runner_failure(r, c, "cannot be started");
     } else {
-        send_command(r, c);
+        send_call_to_runner(r, c);
     }
 }
 
@@ -244,7 +244,7 @@ static void renew_move_deadline(struct resource *resource, struct resource_conte
     struct route *r = resource->self;
 
     if (r->attach.running_call == ATTACH_MOVE) {
-        send_command(r, c);
+        send_call_to_runner(r, c);
     }
 }
 

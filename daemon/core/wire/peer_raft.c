@@ -117,7 +117,7 @@ static bool message_is_valid(const Raftd__Peer__Raft *m, size_t payload_size)
 /* Fills the arrays of `m` with the sizes of the entries, and with their terms and types as runs of
  * equal values. Returns the total size of the entries' data. The arrays are one allocation,
  * `*memory`, which the caller frees. */
-static size_t entries_encode(const struct raft_msg *msg, Raftd__Peer__Raft *m, void **memory)
+static size_t fill_entry_metadata(const struct raft_msg *msg, Raftd__Peer__Raft *m, void **memory)
 {
     size_t count = msg->entries_count;
     uint64_t *terms = mem_alloc(count * (sizeof *terms + sizeof *m->entry_sizes +
@@ -161,7 +161,7 @@ void peer_raft_encode(const struct raft_msg *msg, struct buf *out)
     m.subject = msg->reason_app_hash;
     m.early = true; /* a member of 0.9.0 takes part in an early election only with this flag */
     if (msg->entries_count > 0) {
-        payload = entries_encode(msg, &m, &memory);
+        payload = fill_entry_metadata(msg, &m, &memory);
     }
     rd_assert(message_is_valid(&m, payload));
     size_t at = peer_frame_begin(RAFTD__PEER__ENVELOPE__BODY_RAFT, &m.base, payload, out);

@@ -27,8 +27,8 @@ struct removal_command { /* set `observation`, and zero the others */
 
 /* Parses the command line, finds the member, and reads the cluster's status. Returns 0, or a
  * negative code and the error. */
-int take_out_open(struct removal_command *t, struct ctl_error *e);
-void take_out_close(struct removal_command *t);
+int removal_command_open(struct removal_command *t, struct ctl_error *e);
+void removal_command_close(struct removal_command *t);
 /* Sets the id of a replacement node that was given without one, and checks whether an earlier run
  * began this replacement. Returns 0, or the code of `t->error`. */
 int take_out_set_newcomer(struct removal_command *t, uint32_t newcomer);

@@ -153,12 +153,12 @@ int take_out_preview(struct observation *l, uint32_t *obstacles, json_t *warning
                      struct ctl_error *e)
 {
     struct removal_command t = {.observation = l};
-    int code = take_out_open(&t, e);
+    int code = removal_command_open(&t, e);
 
     code = code ? code : drain_linearizable_read(t.drain, e);
     code = code ? code : drain_fetch_status(t.drain, t.cluster, e);
     code = code ? code : preview_removal(&t, obstacles, e);
     (void)json_array_extend(warnings, t.warnings);
-    take_out_close(&t);
+    removal_command_close(&t);
     return code;
 }

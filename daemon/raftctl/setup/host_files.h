@@ -54,6 +54,7 @@ struct setup_node {
 };
 
 /* Finds and inspects the node's configuration, TLS files and data directory, without changing them.
+ * Locks the configuration's directory, which has to be writable, and sets the umask to 077.
  * Sets the socket of `ctl` to the node's. Call host_files_close() also after an error. */
 int host_files_open(struct ctl *ctl, const struct invocation *inv, struct host_files **out,
                     struct ctl_error *e);

@@ -315,7 +315,7 @@ static bool has_exited_by_itself(const struct guardian *g)
 }
 
 /* Returns true if the guardian has to wait for descendants of the job, and reports their names.
- * raftctl may not be reading, so a report is repeated only while the socket is empty. */
+ * raftctl may not be reading, so changed names are reported only while the socket is empty. */
 static bool awaits_descendants(struct guardian *g, uint64_t now)
 {
     int unread = 0;
