@@ -149,6 +149,9 @@ bool link_recheck_peer(struct link *l);
  * delivered. */
 void link_redial_with_new_tls(struct link *l);
 void link_end_trial(struct link **trial);
+/* Starts a trial connection to the peer of `l` (trial.c). It replaces `*trial`, which is
+ * `ask_trial` or `answer_trial` of `l`. */
+void link_start_trial(const struct link *l, struct link **trial, const struct trial_spec *spec);
 /* Handles a trial connection from the peer of `l`: dials back if the peer asks, or records that our
  * own trial was answered. */
 void link_handle_trial(struct link *l, enum peer_connection_test kind);
