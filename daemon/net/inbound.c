@@ -254,6 +254,21 @@ static bool inbound_is_misdirected(const struct inbound *in, const struct peer_h
     return hello->dialled && hello->dialled != in->net->id && older && older != in;
 }
 
+/* Handles a trial connection from the peer of `l`: dials back if the peer asks, or records that our
+ * own trial was answered. */
+static void handle_trial(struct link *l, enum peer_connection_test kind)
+{
+    const struct conn_env *env = &l->net->conns;
+
+    if (kind == PEER_TRIAL_ASK) {
+        link_start_trial(
+            l, &l->answer_trial,
+            &(struct trial_spec){PEER_TRIAL_ANSWER, l->id, env->tls, env->allows_plain});
+    } else if (l->ask_trial) {
+        l->ask_trial->was_dialled_back = true;
+    }
+}
+
 /* Answers a hello and ends the connection, without reporting it to the node. The member's regular
  * connection stays open. */
 static void inbound_answer_and_close(struct inbound *in, const struct peer_hello *hello)
@@ -268,7 +283,7 @@ static void inbound_answer_and_close(struct inbound *in, const struct peer_hello
     conn_drain(c);
     if (l && relation == NODE_MEMBER && hello->connection_test &&
         !inbound_is_misdirected(in, hello)) {
-        link_handle_trial(l, hello->connection_test);
+        handle_trial(l, hello->connection_test);
     }
 }
 

@@ -152,9 +152,9 @@ void link_end_trial(struct link **trial);
 /* Starts a trial connection to the peer of `l` (trial.c). It replaces `*trial`, which is
  * `ask_trial` or `answer_trial` of `l`. */
 void link_start_trial(const struct link *l, struct link **trial, const struct trial_spec *spec);
-/* Handles a trial connection from the peer of `l`: dials back if the peer asks, or records that our
- * own trial was answered. */
-void link_handle_trial(struct link *l, enum peer_connection_test kind);
+/* Creates a temporary link to `address` for a probe or a trial. It is in no list, and is not dialed
+ * yet. */
+struct link *link_new_temporary(struct net *n, const char *address);
 void link_close(struct link *l); /* net_turn() frees it */
 /* Schedules a call of net_ops.link_down() from the event loop. */
 void link_report_down(struct link *l);

@@ -771,3 +771,23 @@ void link_close(struct link *l)
     link_end_trial(&l->answer_trial);
     link_destroy(l);
 }
+
+struct link *link_new_temporary(struct net *n, const char *address)
+{
+    struct node_link_target target = {0};
+
+    (void)snprintf(target.address, sizeof target.address, "%s", address);
+    struct link *l = link_new(n, &target);
+    l->opened_at = l->state_since;
+    return l;
+}
+
+void link_start_trial(const struct link *l, struct link **trial, const struct trial_spec *spec)
+{
+    link_end_trial(trial);
+    *trial = link_new_temporary(l->net, l->address);
+    (*trial)->trial = *spec;
+    (*trial)->trial.tls = spec->tls ? tls_context_ref(spec->tls) : NULL;
+    (*trial)->dial.last_good_ip = l->dial.last_good_ip;
+    link_dial(*trial);
+}
