@@ -17,9 +17,9 @@ class Change(NamedTuple):
 
 
 CHANGES = {
-    "U1": Change("supervisor/units/drop_in.c", "gate_text_put(t, s, &text);",
-                 'gate_text_put(t, s, &text); text.size = 0; buf_put_str(&text, "[Unit]\\n");'),
-    "U5": Change("supervisor/units/units.c", "return unit_manager_kill(&((const struct units *)units)->task);",
+    "U1": Change("supervisor/units/drop_in.c", "gate_text_render(t, s, &text);",
+                 'gate_text_render(t, s, &text); text.size = 0; buf_put_str(&text, "[Unit]\\n");'),
+    "U5": Change("supervisor/units/units.c", "return unit_manager_kill_units(&((const struct units *)units)->task);",
                  "return !units;"),
     "U7": Change("supervisor/rules/lock.c", " && !settings->resources[i].survives_cgroup", " && settings"),
 }
