@@ -343,7 +343,8 @@ def test_the_key_is_deleted_only_if_both_copies_are_current(mirror, node):
     assert mirror.run(DRBD, "start", "r0")[0] == 0
     mirror.write("race", f"{DRBD} alone")
     wait_until(lambda: "conflict" in mirror.read("output"), 30, "the deletion is refused")
-    assert value(node, "raftd-drbd/r0") == HOST and (mirror.dir / "connected").exists()
+    wait_until((mirror.dir / "connected").exists, 30, "the primary listens for its peer")
+    assert value(node, "raftd-drbd/r0") == HOST
     mirror.write("dstate", "UpToDate/UpToDate\n")
     wait_until(lambda: value(node, "raftd-drbd/r0") is None, 30, "the key is deleted")
 

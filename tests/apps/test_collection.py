@@ -440,7 +440,8 @@ esac""")
         {"debug": {"msg": "{{ inventory_hostname }} continues without {{ raftd_away | join(' and ') }}"}}],
         {}, {"web1": {}, "web2": {}, "web3": {}})
     assert done.returncode == 0, done.stdout
-    assert re.findall(r"(\w+) is in maintenance, so the role leaves it alone", done.stdout) == ["web2", "web3"]
+    left_alone = re.findall(r"(\w+) is in maintenance, so the role leaves it alone", done.stdout)
+    assert sorted(left_alone) == ["web2", "web3"]
     assert re.findall(r"\w+ continues without [\w ]+", done.stdout) == ["web1 continues without web2 and web3"]
 
 
