@@ -456,7 +456,8 @@ def test_a_stuck_holder_keeps_its_member(trio, start):
     noted(three, "db", STUCK, "data.mount is active")
     wait_until(lambda: "data.mount" in str(one.ok("locks")), 30, "it is stuck")
     before = fences(one)
-    Command(one, "remove-server", "n3").ends(6, "data.mount is active. After the removal, a second instance would start")
+    Command(one, "remove-server", "n3").ends(6,
+                                             "data.mount is active. After the removal, a second instance would start")
     assert fences(one) == before and members(one) == {1, 2, 3}
     Command(one, "remove-server", "n3", "--force", "--timeout", "30s").ends(0, "continuing because of --force: db")
 
