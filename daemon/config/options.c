@@ -83,7 +83,7 @@ const struct config_option option_table[OPTIONS] = {
      "If a voter has been silent for this time, such as 1m, it becomes a learner, and a learner "
      "that has caught up becomes a voter in its place. A voter that has stopped cleanly gets at "
      "least 5m. The same on all nodes. Default: raftd replaces no voter by itself.",
-     MS(1000), MINUTES(24 * 60), FIELD(replace_voter_after_ms), OPTION_DURATION,
+     MS(1000), MINUTES(1440), FIELD(replace_voter_after_ms), OPTION_DURATION,
      OPTION_EMPTY_OK | OPTION_RELOADABLE},
 
     {"raft", "heartbeat_interval", "100ms",
