@@ -88,7 +88,8 @@ install_data('prometheus/raftd.rules.yml', install_dir: docdir / 'prometheus')
 install_data('grafana/raftd.json', install_dir: docdir / 'grafana')
 install_subdir('../docs/pictures', install_dir: docdir)
 install_data('../docs/ansible.md', '../docs/api.md', '../docs/cluster.md', '../docs/concepts.md', '../docs/containers.md', '../docs/migrating.md',
-  '../docs/recipes.md', '../docs/symptoms.md', '../docs/tutorial.md',
+  '../docs/recipes.md', '../docs/symptoms.md', '../docs/tutorial.md', '../docs/sites.md', '../docs/maintenance.md',
+  '../docs/glossary.md', '../docs/production.md',
   '../docs/etcd.md', '../docs/installing.md', '../docs/keys.md', '../docs/leader-discovery.md',
   '../docs/lock-operations.md', '../docs/lock-units.md',
   '../docs/lock-discovery.md', '../docs/locks.md', '../docs/monitoring.md', '../docs/performance.md',

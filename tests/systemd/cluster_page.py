@@ -78,7 +78,7 @@ def page_with_tls(hosts: Hosts) -> str:
 
 def page_without_tls(hosts: Hosts) -> str:
     install_anew(hosts)
-    count = follow(hosts, "console")
+    count = follow(hosts, "console") + follow(hosts, "console", "docs/maintenance.md")
     await_health(hosts[0])
     return f"{count} commands"
 
