@@ -84,8 +84,24 @@ def page_without_tls(hosts: Hosts) -> str:
 
 
 def readme_transcript(hosts: Hosts) -> str:
-    """At first web2 leads, which has no `advertise`. Only web1 and web2 have a sidecar, so web2 is the successor
-    of web1."""
+    """The README forms its own cluster. Only web1 and web2 have a sidecar, so web2 is the successor of web1."""
+    install_anew(hosts)
+    members.form(hosts[:3])
+    for host in hosts[:2]:
+        host.shell("systemd-run -q -u announcer -p Restart=always -p StandardOutput=null "
+                   + readme.line("watch?application", "docs/leader-discovery.md"))
+    wait_until(lambda: [m["applications"] for m in hosts[0].ctl("members")["members"]].count(1) == 2, 30,
+               "both have a sidecar")
+    count = follow(hosts, "console", "README.md")
+    members.await_voters(hosts[:3])
+    on_each(hosts[:3], lambda host: host.shell(readme.line("raftctl maintain")))
+    for host in hosts[:2]:
+        host.run("systemctl", "stop", "announcer")
+    return f"{count} commands, and a restart of all hosts"
+
+
+def leader_without_advertise(hosts: Hosts) -> str:
+    """web2, which has no `advertise`, leads while web4 is added. web4 is then removed and reset."""
     web1, web2, web3, web4 = hosts
     install_anew([web3])
     open_without_tls(web3)
@@ -96,23 +112,15 @@ def readme_transcript(hosts: Hosts) -> str:
     web4.shell("ip address flush dev host0; ip address add 10.0.0.4/24 dev host0")
     web4.edit(("#listen = 127.0.0.1:2379", "listen = 127.0.0.1:2379\nallow = root"))
     web4.shell("systemctl enable --now raftd-api.socket; systemctl start raftd")
-    for host in (web1, web2):
-        host.shell("systemd-run -q -u announcer -p Restart=always -p StandardOutput=null "
-                   + readme.line("watch?application", "docs/leader-discovery.md"))
-    wait_until(lambda: [m["applications"] for m in web1.ctl("members")["members"]].count(1) == 2, 30,
-               "both have a sidecar")
     web1.ctl("transfer", web2.name)
-    count = follow(hosts, "console", "README.md")
+    web1.shell("raftctl add-server 10.0.0.4 --learner && raftctl promote web4 && raftctl remove-server web4")
     wait_until(lambda: bool(web4.ctl("status")["state"] == "removed"), 30, "web4 knows of its removal")
     web4.shell("raftctl reset")
     expect(web4.show("ActiveState") == "inactive", "reset stops the removed node")
     web4.shell("curl -s 127.0.0.1:2379/version")
     expect(web4.ctl("status")["state"] == "unconfigured", "a client starts an empty node")
     members.await_voters(hosts[:3])
-    on_each(hosts[:3], lambda host: host.shell(readme.line("raftctl maintain")))
-    for host in (web1, web2):
-        host.run("systemctl", "stop", "announcer")
-    return f"{count} commands, and a restart of all hosts"
+    return "a replacement, an addition, a removal and a reset"
 
 
 def other_directories(hosts: Hosts) -> str:
@@ -139,4 +147,4 @@ def other_directories(hosts: Hosts) -> str:
     return "the data and the socket are below /srv"
 
 
-TESTS = [page_with_tls, page_without_tls, readme_transcript, other_directories]
+TESTS = [page_with_tls, readme_transcript, page_without_tls, leader_without_advertise, other_directories]
