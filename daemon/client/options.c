@@ -251,7 +251,7 @@ const struct option ctl_options[OPT_COUNT] = {
     [OPT_HOST] = {"host", 0, OPTION_TEXT, "NAME[,...]", 0, 0, NULL,
                   "more names or IP addresses for the certificate, which HTTPS clients use"},
     [OPT_ALL] = {"all", 0, OPTION_FLAG, NULL, 0, 0, NULL,
-                 "also the problems, and the orders of operators"},
+                 "also the problems, and the admin commands"},
 };
 #pragma GCC diagnostic pop
 

@@ -310,7 +310,7 @@ static const struct monitor_route routes[] = {
      "never with a claim.",
      OUTCOMES(SUCCESS("Overview")), NULL},
     {"/v1/history", run_history, "getHistory",
-     "The last changes of leadership that this node saw, with its problems and the orders.",
+     "The last changes of leadership that this node saw, with its problems and the admin commands.",
      OUTCOMES(SUCCESS("LeaderHistory LockHistory"), INVALID,
               {403, "Refusal", .help = "`permission_denied`: show_locks is no."}),
      PARAMETERS({"lock", HTTP_STRING,

@@ -98,7 +98,7 @@ const struct schema node_schemas[] = {
         FIELD_OF("locks", F_OBJECT | F_LIST | F_NULL, "HeldLock", "Up to 100 held locks, by name. Locks that flap, are evicted, moved or stuck, or lack a standby are preferred.")
         FIELD("locks_count", INTEGER_OR_NULL, "The number of held locks.")
         FIELD("locks_partial", F_BOOLEAN, "Always false.")
-        FIELD_OF("free_locks", F_OBJECT | F_LIST | F_NULL, "FreeLock", "Up to 20 locks that have lost their last contestant or whose hosts are all out, the abandoned ones first.")
+        FIELD_OF("free_locks", F_OBJECT | F_LIST | F_NULL, "FreeLock", "Up to 20 locks that have lost their last candidate or whose hosts are all out, the abandoned ones first.")
         FIELD("free_locks_count", INTEGER_OR_NULL, "The number of such locks.")
         FIELD("leases", F_OBJECT | F_LIST | F_NULL, "Always null over HTTP.")
         FIELD("leases_count", F_INTEGER, "The number of key leases.")
@@ -130,7 +130,7 @@ const struct schema node_schemas[] = {
         ALL_OF("Flaps", 0)
         FIELD_OF("changes", F_OBJECT | F_LIST, "BriefLockChange", "The newest 4 to 32 changes, as far as the node knows any.")
         CUT
-        FLAG("service", "if a contestant says that the lock should have a standby.")
+        FLAG("service", "if a candidate says that the lock should have a standby.")
         FIELD_OF("record", F_OBJECT | F_ABSENT, "ServiceRecord", "Only for the lock of a service.")
         FLAG("leftover", "if a host that does not hold the lock cannot stop one of its units.")
         FIELD("units", F_STRING | F_LIST | F_ABSENT, "The holder's systemd units, or without a holder those of another host. Names beyond 1,000 bytes are left out.")
@@ -152,7 +152,7 @@ const struct schema node_schemas[] = {
         VALUE_CUT
         FIELD("fence", F_INTEGER, "The holder's fence.")
         FIELD("ttl_ms", F_INTEGER, "The TTL of the holder's lease.")
-        FIELD("waiting", F_INTEGER, "The number of contestants that wait.")
+        FIELD("waiting", F_INTEGER, "The number of candidates that wait.")
         FIELD("waiting_members", F_INTEGER | F_LIST | F_NULL_ITEMS, "The members of the first 8 of them.")
         FIELD("standbys", F_INTEGER, "How many of the first 32 could take over: they are not evicted, unfit or unavailable.")
         FIELD_OF("differing", F_OBJECT | F_LIST | F_ABSENT, "DifferingHost", "Up to 8 of them. They still count as standbys.")
@@ -160,7 +160,7 @@ const struct schema node_schemas[] = {
         FLAG("no_standby", "if the lock is a service's, is not paused, and `standbys` is 0.")
         FIELD("why", F_STRING | F_ABSENT, "Why the holder is starting, stopping or stuck, or its service is down, without the output of a script.")
         ALL_OF("HolderDetails", 0))},
-    {"FreeLock", "A lock that has lost its last contestant, that is paused, or whose hosts are all outside the queue.", FIELDS(
+    {"FreeLock", "A lock that has lost its last candidate, that is paused, or whose hosts are all outside the queue.", FIELDS(
         ALL_OF("ListedLock", 0)
         FIELD("since_ms", INTEGER_OR_NULL, "When it became free, on the leader's wall clock, or null if the node knows no earlier holder.")
         FLAG("since_bound", "if the node did not see that change, so it may have been earlier.")
@@ -177,7 +177,7 @@ const struct schema node_schemas[] = {
         FIELD("member_names", F_NAMES, "The names of the members, by id.")
         FIELD_OF("past_problems", F_OBJECT | F_LIST, "PastProblem", "Up to 136 problems, the oldest first.")
         FIELD_OF("failures", F_OBJECT | F_LIST, "PastProblem", "Up to 72 failures of services, also those that a quick failover has ended. Each has its cause, and the length 0.")
-        FIELD_OF("orders", F_OBJECT | F_LIST, "Order", "Up to 64 orders, the oldest first."))},
+        FIELD_OF("orders", F_OBJECT | F_LIST, "Order", "Up to 64 admin commands, the oldest first."))},
     {"PastProblem", "A problem that a node has seen.", FIELDS(
         FIELD("code", F_STRING, "As in the problems of the status.")
         FIELD("severity", F_STRING, "The worst that it has had: `warning` or `critical`.")
@@ -197,8 +197,8 @@ const struct schema node_schemas[] = {
         FIELD("member", F_INTEGER, "The member on which it was given.")
         FIELD("member_name", STRING_OR_NULL, "The name of that member.")
         FIELD("member_left", F_BOOLEAN, "True if the cluster no longer has that member.")
-        FIELD("user", STRING_OR_NULL, "Such as `alice as root`. It needs rights, so it is null over HTTP.")
-        FIELD("uid", INTEGER_OR_NULL, "The user id of the client. It needs rights, too.")
+        FIELD("user", STRING_OR_NULL, "Such as `alice as root`. It needs privileges, so it is null over HTTP.")
+        FIELD("uid", INTEGER_OR_NULL, "The user id of the client. It needs privileges, too.")
         FIELD("result", STRING_OR_NULL, "`succeeded` or `failed`, or null if none is known.")
         FIELD("status", INTEGER_OR_NULL, "The exit status of the command.")
         FIELD("error", STRING_OR_NULL, "The word of its error.")

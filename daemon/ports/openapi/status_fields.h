@@ -66,7 +66,7 @@
     ROW_WRITTEN_BY(put_problems(j, s), FIELD_OF("problems", F_OBJECT | F_LIST, "Problem", "All that is wrong, the worst first. At most 32.")) \
     ROW_U64("problems_left_out", s->problems.omitted_count, "The number of further problems.") \
     ROW_OBJECT("application", "The `raftctl exec` and the announced sidecars, which follow the leader.", \
-        ROW_TEXT_OR_NULL("application.state", application_state_text(s->application.state), "`none`, `runs`, `finished` or `moving`, or the faults `failing` and `nowhere`. Here `runs` includes a copy that is starting. Null without a leader, or until the leader has reported.") \
+        ROW_TEXT_OR_NULL("application.state", application_state_text(s->application.state), "`none`, `runs`, `finished` or `moving`, or the faults `failing` and `nowhere`. Here `runs` includes an instance that is starting. Null without a leader, or until the leader has reported.") \
         ROW_TEXT_OR_NULL("application.summary", s->application.summary, "Where it runs and waits, for people.")) \
     ROW_WRITTEN_BY(application_list_put_json(j, s), FIELD_OF("applications", F_OBJECT | F_LIST, "Application", "Each of them, sorted by name.")) \
     ROW_U64("commit_index", s->commit_index, "The last entry that the node knows to be committed.") \
@@ -94,7 +94,7 @@
     ROW_U64("flapping_locks", s->flapping_locks, "The number of locks that change their holder too often.") \
     ROW_U64("stuck_locks", s->stuck_locks, "The number of locks whose holder cannot stop its work.") \
     ROW_U64("leftover_locks", s->leftover_unit_locks, "The number of locks with a unit that is left on a host without the lock.") \
-    ROW_U64("no_standby_locks", s->no_standby_locks, "The number of held services that no contestant could take over.") \
+    ROW_U64("no_standby_locks", s->no_standby_locks, "The number of held services that no candidate could take over.") \
     ROW_U64("paused_locks", s->paused_locks, "The number of locks that are paused.") \
     ROW_OBJECT_IF("maintenance", s->maintenance.member, "The permit of `raftctl maintain`, or null if no member has it.", \
         ROW_U64("maintenance.member", s->maintenance.member, "The id of the member that has it.") \
@@ -110,7 +110,7 @@
     ROW_OBJECT_IF("tls", s->tls.is_on, "The certificates, or null without TLS.", \
         ROW_TEXT("tls.cert_not_after", s->tls.cert_expiry_date.text, "The date on which the node's certificate expires.") \
         ROW_I64("tls.cert_expires_in_s", s->tls.cert_left_s, "The seconds until then; negative after it.") \
-        ROW_TEXT("tls.ca_not_after", s->tls.ca_expiry_date.text, "The date on which the first of the authorities expires.") \
+        ROW_TEXT("tls.ca_not_after", s->tls.ca_expiry_date.text, "The date on which the first of the CAs expires.") \
         ROW_I64("tls.ca_expires_in_s", s->tls.ca_left_s, "The seconds until then; negative after it.") \
         ROW_BOOL("tls.https", s->tls.http_port_uses_tls, "True if the [http] port speaks HTTPS.") \
         ROW_BOOL("tls.api_https", s->tls.api_https, "True if the [api] port speaks HTTPS.") \
@@ -180,8 +180,8 @@
     ROW_WRITTEN_BY(verdict_put_json(j, all, m), VERDICT_FIELDS) \
     ROW_TEXT_OR_NULL("tls", tls_mode_names[m->tls.mode], "`off`, `optional` or `on`. Null if the member has not reported it.") \
     ROW_TEXT_OR_NULL("tls_fault", tls_fault_names[m->tls.fault], "Why it could make no new connection: `expired`, `not_yet_valid`, `authority_expired` or `wrong_clock`.") \
-    ROW_CUSTOM("signed_by", F_STRING | F_NULL, put_ca_id, m->tls.signer_ca_id, "The authority that has signed its certificate, as a hash of that authority's public key.") \
-    ROW_CUSTOM("trusts", F_STRING | F_LIST, put_trusted_cas, &m->tls, "The authorities in its tls.ca, in the same form. Empty if they are more than six.")
+    ROW_CUSTOM("signed_by", F_STRING | F_NULL, put_ca_id, m->tls.signer_ca_id, "The CA that has signed its certificate, as a hash of that CA's public key.") \
+    ROW_CUSTOM("trusts", F_STRING | F_LIST, put_trusted_cas, &m->tls, "The CAs in its tls.ca, in the same form. Empty if they are more than six.")
 
 /* A member's `verdict`, written by verdict_put_json(). */
 #define VERDICT_FIELDS \
@@ -211,16 +211,16 @@
     ROW_TEXT_OR_NULL("name", r->table_entry->key.name, "Its name, if it has one.") \
     ROW_TEXT("label", application_label(&r->table_entry->key).text, "Its name, or else its kind and number, such as `(exec 1)`. The metrics use it.") \
     ROW_TEXT_OR_NULL("state", is_shown_as_starting(r) ? "starting" : application_state_text(r->state), "`starting`, `runs`, `finished`, `moving`, `failing` or `nowhere`. Null without a report of a leader.") \
-    ROW_BOOL("starting", r->is_starting, "True if the copy on the leader has not passed its check yet, also in the states `moving` and `failing`.") \
+    ROW_BOOL("starting", r->is_starting, "True if the instance on the leader has not passed its check yet, also in the states `moving` and `failing`.") \
     ROW_BOOL("down", r->is_down, "True if it makes the cluster degraded.") \
     ROW_BOOL("needs_lock", r->should_use_lock, "True if it is down, and waits only on voters that lack another application.") \
     ROW_U64("finishes", r->finish_count, "How often it has finished on this leader, if it is a job.") \
-    ROW_U64("proving_ms", r->ms_until_healthy, "After a failure, how much longer the new copy has to run until it counts as sound. It does not shrink while that copy is starting. Otherwise 0.") \
-    ROW_U64_IF("runs_on", instance_is_connected(own), s->node_state.leader, "The id of the leader, if that has a copy.") \
-    ROW_U64_IF("age_ms", r->state && own->connected_ms_ago < APPLICATION_LONG_AGO, own->connected_ms_ago, "For how long that copy has run, if that is known.") \
-    ROW_U64_IF("start_limit_ms", r->is_starting && own->start_timeout_ms, own->start_timeout_ms, "The time in which that copy has to pass its check, while it is starting.") \
-    ROW_WRITTEN_BY(put_waiting_members(j, s, r), FIELD("waits_on", F_INTEGER | F_LIST, "The ids of the other members with a copy, as they have reported last.")) \
-    ROW_WRITTEN_BY(put_recent_ends_json(j, s, r), FIELD_OF("losses", F_OBJECT | F_LIST, "ApplicationLoss", "Where it has ended lately, other than for a hand-over.")) \
+    ROW_U64("proving_ms", r->ms_until_healthy, "After a failure, how much longer the new instance has to run until it counts as healthy. It does not shrink while that instance is starting. Otherwise 0.") \
+    ROW_U64_IF("runs_on", instance_is_connected(own), s->node_state.leader, "The id of the leader, if that has an instance.") \
+    ROW_U64_IF("age_ms", r->state && own->connected_ms_ago < APPLICATION_LONG_AGO, own->connected_ms_ago, "For how long that instance has run, if that is known.") \
+    ROW_U64_IF("start_limit_ms", r->is_starting && own->start_timeout_ms, own->start_timeout_ms, "The time in which that instance has to pass its check, while it is starting.") \
+    ROW_WRITTEN_BY(put_waiting_members(j, s, r), FIELD("waits_on", F_INTEGER | F_LIST, "The ids of the other members with an instance, as they have reported last.")) \
+    ROW_WRITTEN_BY(put_recent_ends_json(j, s, r), FIELD_OF("losses", F_OBJECT | F_LIST, "ApplicationLoss", "Where it has ended recently, other than for a handover.")) \
     ROW_WRITTEN_BY(service_json_put(j, r->service_record, view), FIELD_OF("record", F_OBJECT | F_ABSENT, "ServiceRecord", "Absent until this node has had a report from a leader.")) \
     ROW_TEXT("summary", buf_str(&summary), "All of that, for people.")
 

@@ -4,7 +4,7 @@ const char history_details[] =
     "The changes that this node has seen, oldest first, in local time. GAP is the "
     "time between the heartbeats of two leaders. Works without a quorum.\n\nWith "
     "--all, it also has each problem with its length and its cause, each failure of a "
-    "service, and each order, such as "
+    "service, and each admin command, such as "
     "`step-down` or "
     "`maintain`, with its user, its member and its result. Only privileged users see the "
     "users, and the output of a failed check. --since leaves out all that ended earlier, also "
