@@ -87,6 +87,7 @@ install_subdir('ansible', install_dir: docdir,
 install_data('prometheus/raftd.rules.yml', install_dir: docdir / 'prometheus')
 install_data('grafana/raftd.json', install_dir: docdir / 'grafana')
 install_subdir('../docs/pictures', install_dir: docdir)
+install_subdir('../docs/reference', install_dir: docdir)
 install_data('../docs/ansible.md', '../docs/api.md', '../docs/cluster.md', '../docs/concepts.md', '../docs/containers.md', '../docs/migrating.md',
   '../docs/recipes.md', '../docs/symptoms.md', '../docs/tutorial.md', '../docs/sites.md', '../docs/maintenance.md',
   '../docs/glossary.md', '../docs/production.md',

@@ -92,7 +92,8 @@ def test_python_is_of_the_standard_library():
 
 
 INDEX = ROOT / "docs/README.md"
-MANUAL = sorted(set(ROOT.glob("docs/*.md")) - {ROOT / "docs/rules.md", INDEX})  # as it is installed
+# As it is installed.
+MANUAL = sorted({*ROOT.glob("docs/*.md"), *ROOT.glob("docs/reference/*.md")} - {ROOT / "docs/rules.md", INDEX})
 PAGES = [INDEX, *MANUAL, *sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/design/*.md")])]
 
 
@@ -120,7 +121,7 @@ def test_the_index_leads_to_each_page():
               if page == INDEX or name.startswith("docs/design/")}
     assert set(PAGES) - linked == {INDEX, ROOT / "README.md"}
     for manual in (ROOT / "conf/man").iterdir():
-        assert f"| `{manual.name.rsplit('.', 2)[0]}` |" in INDEX.read_text()
+        assert f"| [`{manual.name.rsplit('.', 2)[0]}`](" in INDEX.read_text()
 
 
 def test_the_manual_shows_what_status_prints(make_cluster, tmp_path):

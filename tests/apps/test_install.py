@@ -56,6 +56,7 @@ def test_all_files_are_installed(installed):
                  "share/zsh/site-functions/_raftctl", "share/fish/vendor_completions.d/raftctl.fish",
                  *(f"share/doc/raftd/{page.name}" for page in (ROOT / "docs").glob("*.md")
                    if page.name not in ("rules.md", "README.md")),
+                 *(f"share/doc/raftd/reference/{page.name}" for page in ROOT.glob("docs/reference/*")),
                  *(f"share/doc/raftd/pictures/{picture.name}" for picture in ROOT.glob("docs/pictures/*")),
                  "share/doc/raftd/prometheus/raftd.rules.yml", "share/doc/raftd/grafana/raftd.json"):
         assert (prefix / path).is_file(), path

@@ -143,6 +143,11 @@ def test_every_option_of_a_program(name, program):
     assert not missing
 
 
+def test_the_reference_for_browsers_is_current():
+    done = run(ROOT / "scripts/reference", "--check")
+    assert done.returncode == 0, done.stderr
+
+
 def test_every_problem():
     codes = set(re.findall(r'X\(\w+, "(\w+)"', (ROOT / "daemon/core/health/problem_codes.h").read_text()))
     assert len(codes) > 30 and heads(page("raftd-http.7")) >= codes
