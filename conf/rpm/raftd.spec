@@ -62,6 +62,7 @@ cp -a "%{raftd_tree}/." "%{buildroot}"
 /usr/share/doc/raftd/prometheus
 %doc /usr/share/doc/raftd/*.md
 %doc /usr/share/doc/raftd/pictures
+%doc /usr/share/doc/raftd/reference
 %doc /usr/share/man/man*/*
 %license /usr/share/licenses/raftd
 
