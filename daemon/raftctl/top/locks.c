@@ -19,7 +19,7 @@ static bool has_flag(const json_t *row, const char *flag)
 
 /* ---- States ---- */
 
-enum { ABANDONED, STUCK, LEFTOVER, FLAPPING, PAUSED, NO_STANDBY, ALL_OUT, TROUBLES };
+enum { ABANDONED, STUCK, LEFTOVER, PAUSED, FLAPPING, NO_STANDBY, ALL_OUT, TROUBLES };
 enum { EVICTED = TROUBLES, STOPPING, DOWN, STARTING, FAILED, UNCONFIRMED, HELD, FREE, STATES };
 enum { BEHIND_HELD = HELD + 1, LAST_RANK }; /* further ranks for sorting by state */
 
@@ -32,8 +32,8 @@ static const struct {
     [ABANDONED] = {"abandoned", "NO HOLDER", "the service does not run, and its queue is empty"},
     [STUCK] = {"stuck", "STUCK", "the holder cannot stop its work, so it keeps the lock"},
     [LEFTOVER] = {"leftover", "LEFTOVER", "a host without the lock cannot stop a unit"},
-    [FLAPPING] = {"flapping", "FLAPPING", "the holder changes again and again"},
     [PAUSED] = {"paused", "PAUSED", "the lock does not move, and the service may be down"},
+    [FLAPPING] = {"flapping", "FLAPPING", "the holder changes again and again"},
     [NO_STANDBY] = {"no_standby", "NO STANDBY", "no other host could take over"},
     [ALL_OUT] = {"all_out", "ALL OUT", "each host that wants the lock is outside the queue"},
     [EVICTED] = {"evicted", "evicted", "the holder can no longer renew its lease"},

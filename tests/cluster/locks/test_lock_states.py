@@ -159,6 +159,16 @@ def test_a_flapping_lock_shows_that_its_holder_stops(single, start, tmp_path):
     shows(node, "FLAPPING,stopping")
 
 
+def test_a_pause_shows_although_the_lock_has_flapped(single, start):
+    node = single[1]
+    for _ in range(5):
+        node.run("lock", "m", "--", "false")
+    holding(start(node))
+    shows(node, "FLAPPING")
+    node.ok("pause", "m")
+    wait_until(lambda: "  PAUSED" in node.run("locks", text=True).stdout, 30, "the lock is PAUSED")
+
+
 @needs_namespaces
 def test_a_holder_that_is_only_the_last_resort(lan):
     options = (*LONG, "--check-interval", "100ms", "--check-start", "1h", "--check")
