@@ -152,6 +152,17 @@ int client_fd(const struct client *c)
     return c ? c->fd : -1;
 }
 
+struct ucred client_peer(const struct client *c)
+{
+    struct ucred peer = {0};
+    socklen_t size = sizeof peer;
+
+    if (c) {
+        (void)getsockopt(c->fd, SOL_SOCKET, SO_PEERCRED, &peer, &size);
+    }
+    return peer;
+}
+
 void client_watch_output_pipe(struct client *c, int fd)
 {
     c->output_pipe_fd = fd;

@@ -9,6 +9,7 @@
 
 #include <jansson.h>
 #include <stdint.h>
+#include <sys/socket.h>
 
 #include "client/error.h"
 #include "core/wire/admin.h"
@@ -55,6 +56,10 @@ void client_watch_output_pipe(struct client *c, int fd);
 /* Returns the connection's descriptor for poll(), or -1 if `c` is NULL. Replies may also be
  * buffered, so call client_receive() until it returns -RD_ETIMEOUT before you poll. */
 int client_fd(const struct client *c);
+
+/* Returns the credentials of the process that listens on the socket, or all zeros if `c` is NULL.
+ * The process id is 0 for a process in another namespace. */
+struct ucred client_peer(const struct client *c);
 
 /* Connects to the admin socket without creating a `struct client`. `*fd` gets a non-blocking,
  * close-on-exec descriptor. Returns the same codes as client_open(). */

@@ -1,7 +1,6 @@
 #include "raftctl/data/standstill.h"
 
 #include <signal.h>
-#include <sys/socket.h>
 
 #include "client/answer.h"
 #include "client/call.h"
@@ -14,14 +13,6 @@
 enum { POLL_MS = 10 };
 
 /* ---- Inspecting ---- */
-
-static pid_t peer_pid(const struct client *client)
-{
-    struct ucred peer = {0};
-    socklen_t size = sizeof peer;
-
-    return getsockopt(client_fd(client), SOL_SOCKET, SO_PEERCRED, &peer, &size) ? 0 : peer.pid;
-}
 
 static enum running_raftd_state classify_raftd_status(const json_t *status)
 {
@@ -48,7 +39,7 @@ struct running_raftd_info standstill_query_raftd(const struct ctl *ctl, const ch
     if (client_open(socket, ctl_deadline_in(ctl->timeout_ms), &own.client, &ignored)) {
         return (struct running_raftd_info){RAFTD_NONE, 0, 0, 0};
     }
-    const pid_t pid = peer_pid(own.client);
+    const pid_t pid = client_peer(own.client).pid;
     json_t *status = command_request_by_name(&own, "status", (struct admin_request){0}, &ignored);
     const uint32_t voters = (uint32_t)answer_number(json_object_get(status, "quorum"), "voters", 0);
     const struct running_raftd_info seen = {

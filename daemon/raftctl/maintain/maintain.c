@@ -569,7 +569,7 @@ int maintain_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error
         .e = e};
 
     *e = (struct ctl_error){0};
-    int code = usage_check(inv, e);
+    int code = usage_check(ctl, inv, e);
     code = code                      ? code
            : inv->given[OPT_DRY_RUN] ? preview_run(ctl, inv, e)
            : inv->given[OPT_RELEASE] ? permit_run_release_command(ctl, inv, e)

@@ -3,7 +3,6 @@
 #include <grp.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #include "client/answer.h"
@@ -204,25 +203,12 @@ static enum start_check_result check_env_unchanged(const struct launch_spec *lau
     return START_ACCEPTED;
 }
 
-/* Returns the credentials of the connected raftd, or all zeros if there is no connection. The
- * process id is 0 for a raftd in another namespace. */
-static struct ucred running_raftd_credentials(const struct ctl *ctl)
-{
-    struct ucred peer = {0};
-    socklen_t size = sizeof peer;
-
-    if (ctl->client) {
-        (void)getsockopt(client_fd(ctl->client), SOL_SOCKET, SO_PEERCRED, &peer, &size);
-    }
-    return peer;
-}
-
 /* Asks each installed program whether it would start again. Without systemd, it is unknown how
  * raftctl would be started, so only a raftd whose file has been replaced is asked. */
 enum start_check_result start_check_all_programs(struct drain *d, bool raftd_has_mistake,
                                                  struct buf *why)
 {
-    const struct ucred raftd = running_raftd_credentials(d->ctl);
+    const struct ucred raftd = client_peer(d->ctl->client);
     const bool is_outdated = launch_binary_was_replaced(raftd.pid);
     struct launch_spec_list launches = {0};
     enum start_check_result result = START_ACCEPTED;

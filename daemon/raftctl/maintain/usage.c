@@ -1,12 +1,19 @@
 #include "raftctl/maintain/usage.h"
 
+#include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "base/fd.h"
 #include "base/utf8.h"
+#include "client/client.h"
 #include "raftctl/maintain/commands.h"
 #include "raftctl/maintain/drain.h"
 #include "supervisor/process/spawn.h"
+
+enum { CONNECT_MS = 100 }; /* ssh accepts a connection at once */
 
 const char maintain_details[] =
     "Root can run maintain on all hosts at once, and the hosts take turns. The command "
@@ -80,10 +87,42 @@ static int check_program_is_runnable(const char *name, struct ctl_error *e)
     return -error;
 }
 
-int usage_check(const struct invocation *inv, struct ctl_error *e)
+/* Returns true if ssh listens on the socket, so that raftd runs on another machine. */
+static bool is_forwarded_by_ssh(const char *socket_path)
+{
+    struct client *client = NULL;
+    char path[32], name[32] = "";
+
+    if (client_open(socket_path, ctl_deadline_in(CONNECT_MS), &client, &(struct ctl_error){0})) {
+        return false;
+    }
+    (void)snprintf(path, sizeof path, "/proc/%d/comm", (int)client_peer(client).pid);
+    client_close(&client);
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    const bool is_ssh = fd >= 0 && read(fd, name, sizeof name - 1) > 0 && !strcmp(name, "ssh\n");
+
+    fd_close(fd);
+    return is_ssh;
+}
+
+static int check_raftd_is_local(const struct ctl *ctl, const struct invocation *inv,
+                                struct ctl_error *e)
+{
+    if (inv->given[OPT_RELEASE] || inv->given[OPT_CLEAN_UP] ||
+        !is_forwarded_by_ssh(ctl->socket_path)) {
+        return 0;
+    }
+    return ctl_fail(e, -RD_EINVALID,
+                    "the socket %s is forwarded by ssh, so the work would be done on this machine, "
+                    "and not on the member. Run raftctl maintain on the member itself",
+                    ctl->socket_path);
+}
+
+int usage_check(const struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
     int code = check_options(inv, e);
 
+    code = code ? code : check_raftd_is_local(ctl, inv, e);
     code = code ? code : check_min_uptime_variable(e);
     code = code ? code : check_program_is_runnable(inv->program_argv[0], e);
     return code ? code : check_program_is_runnable(inv->given[OPT_REBOOT] ? "systemctl" : NULL, e);

@@ -4,8 +4,8 @@
 
 #include "client/command.h"
 
-/* Checks the options and the environment of `maintain`, and that the programs it would run exist.
- * Returns 0, or a negative code and the error. */
-int usage_check(const struct invocation *inv, struct ctl_error *e);
+/* Checks the options and the environment of `maintain`, that raftd is on this machine, and that
+ * the programs it would run exist. Returns 0, or a negative code and the error. */
+int usage_check(const struct ctl *ctl, const struct invocation *inv, struct ctl_error *e);
 
 #endif

@@ -2,8 +2,10 @@
 import contextlib
 import json
 import os
+import shutil
 import signal
 import subprocess
+import sys
 
 import pytest
 from exec_jobs import Scanner, on_sigterm
@@ -514,3 +516,15 @@ def test_it_upgrades_a_cluster_of_the_previous_release(make_cluster, old, serve,
         (tmp_path / f"new-{working[0].id}").touch()
         commands.pop(working[0]).ends()
     assert all(map(is_untouched, cluster)) and sorted(line(cluster[1])) == [1, 2, 3]
+
+
+def test_a_socket_that_ssh_forwards_is_refused(single, tmp_path):
+    """The member would be drained, and the command would run on another machine."""
+    ssh, forwarded = shutil.copy(os.path.realpath(sys.executable), tmp_path / "ssh"), tmp_path / "forwarded"
+    listen = f"import socket; s = socket.socket(1); s.bind('{forwarded}'); s.listen(); print(flush=True); input()"
+    with subprocess.Popen([ssh, "-c", listen], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as tunnel:
+        tunnel.stdout.readline()
+        for words in ["--dry-run"], ["--", "touch", tmp_path / "ran"]:
+            Command(single[1], "-s", forwarded, "maintain", *words).ends(125, "is forwarded by ssh")
+        tunnel.communicate(b"\n")
+    assert not (tmp_path / "ran").exists()
