@@ -62,9 +62,10 @@ def previous_package(release: str) -> pathlib.Path:
     return package
 
 
-def minimal_debian(release: str, package: pathlib.Path, more: list[str], tar: pathlib.Path | None) -> pathlib.Path:
-    """The files of a host, with all that the package depends on, and with more packages."""
-    depends = sh("dpkg-deb", "-f", package, "Depends")
+def minimal_debian(release: str, package: pathlib.Path, more: list[str], tar: pathlib.Path | None,
+                   previous: pathlib.Path | None = None) -> pathlib.Path:
+    """The files of a host, with all that the package and the previous release depend on, and with more packages."""
+    depends = ", ".join(sh("dpkg-deb", "-f", each, "Depends") for each in dict.fromkeys([package, previous]) if each)
     cache = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"), "raftd")
     tar = tar or cache / f"debian{release}-{hashlib.sha256(f'{depends} {more}'.encode()).hexdigest()[:12]}.tar"
     if not tar.exists():
