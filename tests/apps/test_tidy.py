@@ -158,7 +158,7 @@ def test_clang_tidy_leaves_out_only_what_has_passed(tree, tmp_path_factory, monk
     monkeypatch.setenv("XDG_CACHE_HOME", str(outside))
     for name, text in {".clang-tidy": "", "daemon/a.c": '#include "a.h"\n', "daemon/a.h": "", "daemon/b.c": ""}.items():
         (tree / name).write_text(text)
-    assert (checked(tree), checked(tree), checked(tree, "--all-files")) == (both, [], both)
+    assert (checked(tree), checked(tree), checked(tree, "--deep")) == (both, [], both)
     assert checked(shutil.copytree(tree, outside / "clone")) == []
     assert checked(tree, flags="-DOTHER") == both
     for path, expected in {tree / "daemon/a.h": ["a.c"], tree / "daemon/b.c": ["b.c"], tree / ".clang-tidy": both,
