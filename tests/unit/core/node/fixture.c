@@ -554,19 +554,22 @@ static void turns(struct rig *g, raft_id id)
     }
 }
 
-static bool is_due(const struct rig *g, raft_id id)
+/* Returns the time of the node's next turn, unless another node or the test wakes it before. */
+static mono_ms next_turn_at(const struct rig *g, raft_id id)
 {
-    bool saved = g->batches[id] && !g->disk_held[id];
-    bool dials = false;
+    if (g->woken[id] || (g->batches[id] && !g->disk_held[id]) || checkpoint_is_over(g, id)) {
+        return g->now;
+    }
+    mono_ms at = node_deadline(g->nodes[id]);
 
     for (uint32_t i = 0; i < g->targets_count[id]; i++) {
         const struct rig_link *l = &g->links[id][g->targets[id][i].id];
-        dials = dials || (!l->up && g->now >= l->dial_at);
+        at = l->up ? at : mono_earlier(at, l->dial_at);
     }
-    bool checkpoints =
-        checkpoint_is_over(g, id) ||
-        (g->checkpoints && g->now >= g->checkpoint_at[id] && node_checkpoint_wanted(g->nodes[id]));
-    return g->woken[id] || saved || dials || checkpoints || node_deadline(g->nodes[id]) <= g->now;
+    if (g->checkpoints && node_checkpoint_wanted(g->nodes[id])) {
+        at = mono_earlier(at, g->checkpoint_at[id]);
+    }
+    return at;
 }
 
 static bool runs(const struct rig *g, raft_id id)
@@ -591,10 +594,21 @@ void rig_step(struct rig *g)
 {
     g->now++;
     for (raft_id id = 1; id <= g->count; id++) {
-        if (runs(g, id) && is_due(g, id)) {
+        if (runs(g, id) && next_turn_at(g, id) <= g->now) {
             turns(g, id);
         }
     }
+}
+
+/* Skips the steps before `end` in which no node would have a turn. */
+static void skip_idle_steps(struct rig *g, mono_ms end)
+{
+    mono_ms next = end;
+
+    for (raft_id id = 1; id <= g->count && next > g->now + 1; id++) {
+        next = runs(g, id) ? mono_earlier(next, next_turn_at(g, id)) : next;
+    }
+    g->now = mono_later(next, g->now + 1) - 1;
 }
 
 void rig_run(struct rig *g, mono_ms duration)
@@ -603,6 +617,7 @@ void rig_run(struct rig *g, mono_ms duration)
 
     wake_all(g);
     while (g->now < end) {
+        skip_idle_steps(g, end);
         rig_step(g);
     }
 }
