@@ -120,11 +120,12 @@ void help_put_general(const struct command *table, struct buf *out)
 {
     buf_put_str(out,
                 "Examples:\n"
-                "  raftctl add-server 10.0.0.4    a running, empty node becomes a voter\n"
-                "  raftctl exec -- ./scheduler    on each host: it runs only on the leader\n\n");
+                "  raftctl add-server 10.0.0.4    add a running, empty node as a voter\n"
+                "  raftctl exec -- ./scheduler    run a program only while this node leads\n\n");
     help_usage_line(NULL, out);
-    buf_put_str(out, "Talks to the raftd on this machine; every command works on every member.\n"
-                     "A MEMBER is a name, an id or an address. recover takes only ids.\n");
+    buf_put_str(out,
+                "Controls the cluster through the local raftd. All commands work on any member.\n"
+                "A MEMBER is a name, an id or an address, but recover takes only ids.\n");
     for (const struct command *c = table; c->name; c++) {
         if (c->help_heading) {
             buf_printf(out, "\n%s:\n", c->help_heading);
@@ -135,10 +136,10 @@ void help_put_general(const struct command *table, struct buf *out)
     }
     put_global_options(out);
     buf_put_str(out,
-                "\nExit status: 0 done, or yes; 1 refused, or no; 2 usage; 3 raftd not reachable;\n"
-                "4 no leader or no quorum; 5 timed out, outcome unknown;\n"
-                "6 unsafe without --force; 7 not found; 8 permission denied.\n"
-                "(lock, once and exec have their own: raftctl help lock.)\n"
+                "\nExit status: 0 done or yes; 1 refused or no; 2 bad command line;\n"
+                "3 raftd unreachable; 4 no leader or quorum; 5 timed out, outcome unknown;\n"
+                "6 unsafe without --force or a similar option; 7 not found; 8 permission denied.\n"
+                "exec, lock, once and maintain have their own exit statuses.\n"
                 "\nMore about a command: raftctl help COMMAND\n");
 }
 

@@ -15,28 +15,26 @@
 #include "raftctl/setup/ca.h"
 
 const char take_out_details[] =
-    "If the member is the leader, it hands over first. The last voter cannot be removed. "
-    "The exit status is 6 if too few of the remaining voters would answer, or if a holder "
-    "there cannot stop. A member in maintenance counts as down. The status is 7 if no member "
-    "has that name or address. A removed node cannot return with its old data.\n\n"
-    "The status is also 6 if a running service would have nowhere to run, unless you give "
-    "--stop-services. --force does not imply that option.\n\n"
-    "First the member is drained, so its locks move. If a lock loses its last standby, the "
-    "command warns and continues. It waits up to 2m for holders to stop, and up to "
-    "10s for jobs and next holders. --timeout replaces both times, and then applies again to "
-    "the removal.";
+    "The member is drained first, so that its locks move, and it hands over if it leads. If a "
+    "lock loses its last standby, the command warns and continues. A removed node cannot return "
+    "with its old data, and the last voter cannot be removed.\n\n"
+    "The command waits up to 2m for holders to stop, and up to 10s for jobs and the next holders. "
+    "--timeout replaces both limits, and applies again to the removal itself.\n\n"
+    "The command refuses with status 6 if a holder on MEMBER cannot stop, or if too few of the "
+    "remaining voters would answer, counting a member in maintenance as down. It also refuses "
+    "with 6 if a running service would have nowhere to run, unless you give --stop-services, "
+    "which --force does not imply. The status is 7 if no member has that name or address.";
 
 const char take_out_replace_details[] =
-    "OLD is a name, an id or an address. NEW and HOST are the id and the address of the new "
-    "node, as for add-server. The new node gets the role of OLD, and only then is OLD "
-    "removed. Between these two steps, the locks of OLD "
-    "move to other members, as with remove-server. If a service of OLD would have nowhere "
-    "to run, the command refuses the removal with the exit status 6. Start that service on "
-    "the new member, and repeat the command. The new node may need longer than the "
-    "usual --timeout to catch up. If the command times out, repeat it.\n\n"
-    "In place of a new node, give the name, id or address of a learner that has caught up. It "
-    "becomes a voter in the place of OLD. If OLD does not answer, it loses its vote first, so "
-    "the quorum never grows.";
+    "OLD is a name, an id or an address. NEW and HOST are the new node's id and address, as for "
+    "add-server. The new node first gets the role of OLD. Then the locks of OLD move, and OLD is "
+    "removed, as with remove-server.\n\n"
+    "If --timeout expires while the new node is catching up, repeat the command. If a service of "
+    "OLD would have nowhere to run, the removal is refused with status 6. Start that service on "
+    "the new member, and repeat the command.\n\n"
+    "Instead of a new node, you can give the name, id or address of a learner that has caught up, "
+    "which then takes over the vote of OLD. If OLD does not answer, it loses its vote first, so "
+    "that the quorum never grows.";
 
 static struct human_label departing_member_label(const struct removal_command *t)
 {

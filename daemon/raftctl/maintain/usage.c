@@ -16,23 +16,23 @@
 enum { CONNECT_MS = 100 }; /* ssh accepts a connection at once */
 
 const char maintain_details[] =
-    "Root can run maintain on all hosts at once, and the hosts take turns. The command "
-    "waits until no other member is in maintenance or drained, the other voters are a "
-    "quorum, each service here has a standby, and the standing checks pass: those that come with "
-    "raftd, and those in /etc/raftd/maintain.d. It refuses if the installed programs would not "
-    "start raftd or a service of this host again. With --stop-services, it skips that check "
-    "and stops a service that has no standby, but all other checks apply. "
-    "Then it takes the permit, which only one member of the cluster can have at a time. It "
-    "drains this member, and runs CMD. It returns the permit when raftd has caught up, all "
-    "checks pass, and the applications here are back. To work by hand, give neither CMD nor "
-    "--reboot. The maintenance then lasts until you run undrain, even if you run maintain "
-    "with a command in between.\n\n"
-    "A reboot needs --reboot. If CMD only starts a timer of its own that reboots the host "
-    "later, raftctl cannot see that reboot, and returns the permit too early. The permit "
-    "does not expire. After a failure, repeat the command or run undrain. The exit status "
-    "is that of CMD, 124 after --wait-timeout, and 125 if raftctl fails.\n\n"
-    "Only root can run maintain. --release is also allowed for raftd's own user, and the "
-    "group in [admin] group.";
+    "Run this as root, on all hosts at once if you like. The hosts take turns, because only one "
+    "member can have the maintenance permit. The command takes the permit, drains this member and "
+    "runs CMD. It returns the permit when raftd has caught up, all checks pass, and this host's "
+    "applications are back.\n\n"
+    "Before it begins, the command waits until no other member is in maintenance or drained, the "
+    "other voters form a quorum, each service here has a standby, and the standing checks pass "
+    "(those shipped with raftd and those in /etc/raftd/maintain.d). It refuses if the installed "
+    "programs could not restart raftd or a service here. --stop-services skips only that test, "
+    "and stops services that have no standby.\n\n"
+    "A reboot needs --reboot. If CMD sets its own timer to reboot later, raftctl cannot see that "
+    "and returns the permit too early. To work by hand, give neither CMD nor --reboot. The "
+    "maintenance then lasts until you run undrain, even if you run maintain with a command in "
+    "between.\n\n"
+    "The permit never expires, so after a failure, repeat the command or run undrain. The exit "
+    "status is that of CMD, 124 after --wait-timeout, or 125 if raftctl fails.\n\n"
+    "Only root can run maintain, but raftd's own user and the group in [admin] group may use "
+    "--release.";
 
 static int check_options(const struct invocation *inv, struct ctl_error *e)
 {
