@@ -13,8 +13,8 @@
 #include "client/error.h"
 
 #define CALLERS_DETAILS                                                                            \
-    "If members of a cluster still call this host, as after its reinstallation, the command "      \
-    "needs --force. The command listens for such calls for up to 5 s."
+    "The command listens for up to 5s, and requires --force if members of a cluster still try to " \
+    "connect to this host, for example after a reinstallation."
 
 /* Listens on the node's port for as long as a member may take to dial its address, and fails if a
  * raftd connects. Succeeds if the port cannot be opened. */

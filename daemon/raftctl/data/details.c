@@ -2,66 +2,63 @@
 #include "raftctl/data/commands.h"
 
 #define NEW_NUMBERS                                                                                \
-    "The revision and the term continue with numbers from the clock. If the clock is correct, "    \
-    "they are above all earlier ones, also those of lost data. So no fence is used twice.\n\n"     \
-    "The revision is the time since 2026, with 100,000 for each second. It has at most 14 "        \
-    "digits, "                                                                                     \
-    "as APISIX needs. If the data has a longer revision, or was last written by 0.9.0 or "         \
-    "earlier, "                                                                                    \
-    "the revision is the microseconds since 1970, which have 16 digits."
+    "The new revision and term are derived from the clock. If the clock is correct, they exceed "  \
+    "all earlier ones, even those of lost data, so no fencing token is used twice.\n\n"            \
+    "The revision counts 100,000 per second since 2026, which keeps it within the 14 digits that " \
+    "APISIX needs. If the data has a longer revision or was last written by 0.9.0 or earlier, "    \
+    "the revision counts microseconds since 1970 (16 digits)."
 
 const char backup_details[] =
-    "The copy has all writes that were acknowledged before the command began. FILE gets its "
-    "name only when it is complete, verified and on disk. An existing FILE is replaced. "
-    "--timeout applies to each piece, not to the whole backup. restore makes a new cluster "
-    "from FILE.\n\n"
-    "A member that has lost its files makes a backup even without a leader. That backup may lack "
-    "writes, so the exit status is 1, and it replaces no backup of --keep.\n\n"
-    "If FILE is -, the backup is verified in memory, and then goes to standard output. All other "
-    "output goes to standard error, also with --json. FILE has the mode 0600. So has a file on "
-    "standard output, unless its mode already excludes other users.\n\n"
-    "With --keep, FILE is a directory, which is made if it is missing. The backup is named after "
-    "the time in UTC and the cluster. When it is on disk, all but the N newest backups of that "
-    "cluster are removed. A backup with a later date stays, and does not count. If the disk is "
-    "full, the old backups are removed first, but never the newest one that is intact. "
-    "raftd-backup.timer does this every day.\n\n"
-    "raftd learns the result of each backup with --keep. After a failure, or 15 minutes without a "
-    "result, it lists the problem backup_failed until the next success, or until --forget.";
+    "The backup contains all writes that were acknowledged before the command began, and restore "
+    "creates a new cluster from it. FILE is created or replaced, with mode 0600, only when the "
+    "backup is complete, verified and on disk. --timeout applies to each piece, not to the whole "
+    "backup.\n\n"
+    "With --keep, FILE is a directory, which is created if necessary, and the backup is named "
+    "after the UTC time and the cluster. raftd-backup.timer does this every day. Once the backup "
+    "is on disk, all but the cluster's N newest backups are removed. Backups with a later date "
+    "are kept and not counted. If the disk is full, old backups are removed first, except the "
+    "newest intact one. If a backup with --keep fails or has no result after 15 minutes, raftd "
+    "reports the problem backup_failed until the next success or --forget.\n\n"
+    "If FILE is -, the backup is verified in memory and written to standard output. All other "
+    "output, even with --json, goes to standard error. If standard output is a file that other "
+    "users can access, its mode becomes 0600.\n\n"
+    "A member that has lost its files makes a backup even without a leader. Because that backup "
+    "may lack writes, the exit status is 1, and --keep removes no older backup.";
 
 const char restore_details[] =
-    "If FILE is -, the backup is read from standard input. The data directory must be empty or not "
-    "exist. The new cluster has a new id, and this node as its only voter. The node has the id and "
-    "address of its configuration. With --data-dir alone, it has those of the node that made the "
-    "backup. It also gets that id if neither the configuration nor the certificate has one. Start "
-    "raftd, then add the other nodes with empty data, by invite or "
-    "add-server. " CALLERS_DETAILS "\n\n" NEW_NUMBERS "\n\n"
-    "Old keys may name an earlier leader of an application. So the exit status is 6 if FILE has a "
-    "key with a lease that belongs to no lock, or a record of LavinMQ or DRBD. Stop the "
-    "applications as raftd-recovery(7) says, and give --applications-stopped.";
+    "The command fills an empty or missing data directory from FILE (- for standard input). The "
+    "new cluster has a new id, and this node is its only voter. Start raftd, then add the other "
+    "nodes with empty data, using invite or add-server.\n\n"
+    "The node takes its id and address from its configuration or, with only --data-dir, from the "
+    "node that made the backup. It also takes that node's id if neither the configuration nor the "
+    "certificate has one. " CALLERS_DETAILS "\n\n"
+    "Restored keys may name an earlier leader of an application, so the command refuses with "
+    "status 6 if FILE has a leased key that belongs to no lock, or a LavinMQ or DRBD record. Stop "
+    "the applications as raftd-recovery(7) describes, and give "
+    "--applications-stopped.\n\n" NEW_NUMBERS;
 
 const char check_details[] =
-    "Reads the identity, the term and vote, each log entry with its checksum and chain, and "
-    "the state with its digest. No raftd may use the data directory. Changes nothing. The exit "
-    "status is 0 if all of it is intact. It is 1 if something is damaged, or if the data has the "
-    "format of another version; the output says what. Of several nodes, the newest is the one with "
-    "the higher last_term, then the higher last_index.\n\n"
-    "With FILE, it verifies that backup instead, as restore does. If FILE is -, the backup is read "
-    "from standard input.";
+    "Stop raftd before you check its data directory. The command reads the identity, the term and "
+    "vote, each log entry with its checksum and chain, and the state with its digest, and changes "
+    "nothing. It exits with 0 if everything is intact. If something is damaged or has another "
+    "version's format, it says what and exits with 1. When you compare nodes, the newest has the "
+    "highest last_term, and then the highest last_index.\n\n"
+    "With FILE (- for standard input), the command verifies that backup instead, as restore does.";
 
 const char recover_details[] =
-    "Use this if a majority of the voters is lost and will not return. No raftd may use the data "
-    "directory. Run the command on one node: the survivor with the newest data (see check). List "
-    "all nodes that still have their data. All entries in this node's log become committed, and "
-    "the members that are not listed are removed permanently. If a member has moved, list "
-    "it with its new address, as in 3@10.0.1.3:7400. This also helps if all members have "
-    "moved. Without --force nothing is changed, and the command prints what it would "
-    "do.\n\n" NEW_NUMBERS "\n\n"
-    "Keys with a lease come back, and may name an earlier leader. The command names the first ten. "
-    "Stop Patroni and LavinMQ first, and start them as raftd-recovery(7) says.";
+    "Use this if a majority of the voters will never return. Stop raftd on the survivor with the "
+    "newest data (see check), and run the command only there. Without --force, it just prints "
+    "what it would do.\n\n"
+    "In --members, list all nodes that still have their data, because all others are removed "
+    "permanently. If some or all members have moved, add their new addresses, as in "
+    "3@10.0.1.3:7400. All entries in this node's log become committed.\n\n"
+    "Keys with a lease come back and may name an earlier leader, so the command lists the first "
+    "ten. Stop Patroni and LavinMQ first, and start them as raftd-recovery(7) "
+    "describes.\n\n" NEW_NUMBERS;
 
 const char reset_details[] =
-    "Makes a new, empty store in the data directory, so that the node can join a cluster with "
-    "invite or add-server. If the node's raftd was removed from its cluster, or is in none, the "
-    "command stops it first. Any other raftd has to be stopped. The exit status is 6 unless the "
-    "node was removed, or --force is given. If the command was interrupted, raftd refuses the "
-    "directory until the command is run again.";
+    "The command creates an empty store in the data directory, so that the node can join a "
+    "cluster through invite or add-server. It stops raftd if the node was removed or is in no "
+    "cluster; otherwise, stop raftd yourself. Unless the node was removed or you give --force, "
+    "the command refuses with status 6. If it is interrupted, raftd refuses the directory until "
+    "you repeat the command.";

@@ -14,14 +14,13 @@
 #include "raftctl/keys/words.h"
 
 const char batch_details[] =
-    "Lines are split into words as in a POSIX shell: quotes, backslashes and # comments "
-    "work, and nothing is expanded. A ; after a blank also begins a comment if the line "
-    "would otherwise be refused. The input is UTF-8. "
-    "All commands use one connection. There is one line of "
-    "output for each, in their order, also for an error, which has the number of its line. "
-    "An error does not end the batch. Writes that are already in the input are sent "
-    "together. The exit status is 1 if a line failed, and 3 if the connection to raftd was "
-    "lost.";
+    "Each command prints one line of JSON, in input order. An error includes its line number and "
+    "does not end the batch. All commands share one connection, and writes that are already in "
+    "the input are sent together. The exit status is 1 if a line failed, and 3 if the connection "
+    "to raftd was lost.\n\n"
+    "The input is UTF-8, and is split into words as in a POSIX shell: quotes, backslashes and # "
+    "comments work, but nothing is expanded. A ; after a blank also begins a comment if the line "
+    "would otherwise be refused.";
 
 enum {
     /* A value of 1 MiB with a backslash before each byte, and the rest of the command. */
