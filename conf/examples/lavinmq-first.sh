@@ -1,16 +1,17 @@
 #!/bin/sh
 # usage: lavinmq-first.sh HOST...
 #
-# After `raftctl restore` or `recover`, names the host on which LavinMQ has to start first, and says why. See recovery.md.
+# Finds the host on which LavinMQ must start first after `raftctl restore` or `recover`, and says why. See recovery.md.
 #
-# Run it as root on a host of LavinMQ, while LavinMQ is stopped on all hosts. List each host that still has its messages.
-# The script compares the message files of all hosts by ssh, queue by queue, and chooses a host that has all messages of
-# the others. Then it makes that node the only one in sync, so that no other can lead.
+# Stop LavinMQ on all hosts, then run this as root on one of them. List each host that still has its messages. The
+# script compares their message files over ssh, queue by queue, and chooses a host that has all messages of the others.
+# It marks that node as the only one in sync, so that no other can lead.
 #
-# It reads LavinMQ's settings from lavinmq.ini and from the command line and environment of lavinmq.service. If it cannot
-# verify the host or the prefix of the keys, it changes nothing, says what is missing, and exits with 1.
-# LAVINMQ_CONFIGURATION_DIRECTORY has lavinmq.ini (default: /etc/lavinmq). LAVINMQ_DATADIR and
-# LAVINMQ_CLUSTERING_ETCD_PREFIX override data_dir and etcd_prefix. SSH replaces the command ssh.
+# LavinMQ's settings are read from lavinmq.ini and from the command line and environment of lavinmq.service. If the
+# script cannot verify the host or the key prefix, it changes nothing, says what is missing, and exits with 1.
+#
+# LAVINMQ_CONFIGURATION_DIRECTORY is the directory of lavinmq.ini (default: /etc/lavinmq). LAVINMQ_DATADIR and
+# LAVINMQ_CLUSTERING_ETCD_PREFIX override data_dir and etcd_prefix. SSH replaces the ssh command.
 set -u
 
 ssh=${SSH:-ssh -o ConnectTimeout=10}
