@@ -105,7 +105,9 @@ def test_the_packages_advise_a_host_by_host_upgrade_only_from_a_supported_releas
         raftctl() {{ echo raftctl {VERSION}; [ -z "{running}" ] || echo raftd {running}; }}
         say_how_to_restart""")
     assert (done.returncode, done.stderr) == (0, "")
-    assert ("raftctl maintain" in done.stdout) == is_host_by_host
+    for advice in "raftctl maintain", "--few-voters", "--stop-services":
+        assert (advice in done.stdout) == is_host_by_host
+    assert "--force" not in done.stdout
     assert (f"raftd {running} still runs. Do not restart" in done.stdout) != is_host_by_host
     assert (f"before {PREVIOUS.name}, follow upgrading.md" in done.stdout) == (not running)
 
