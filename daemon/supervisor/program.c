@@ -297,7 +297,9 @@ static void poll_program_resource(struct resource *r, struct resource_context *c
         report_end(r, c);
     } else if (report_event_once(p, EVENT_UP, j->process_group)) {
         r->pending_event.is_starting = p->is_executable_missing || j->is_ending;
-    } else if (!report_event_once(p, EVENT_ENDS, j->has_ended)) {
+    } else if (!report_event_once(p, EVENT_SIGTERM_FORWARDED,
+                                  relay_has_received(&c->signal_relay, SIGTERM)) &&
+               !report_event_once(p, EVENT_ENDS, j->has_ended)) {
         (void)report_event_once(p, EVENT_ESCAPED, has_left_cgroup(p, c, mono_now_ms()));
     }
     r->fds[0] = job_fd(j);

@@ -152,7 +152,9 @@ enum event_type {
     /* the deadline has passed, so the resource's enforcer ends it. May have trouble.text */
     EVENT_EXPIRED,
     EVENT_ESCAPED, /* the resource has left the control group */
-    EVENT_DOWN,    /* the resource has stopped. For the program, `error` says how it ended */
+    /* raftctl has forwarded SIGTERM to the program, which is expected to end by itself */
+    EVENT_SIGTERM_FORWARDED,
+    EVENT_DOWN, /* the resource has stopped. For the program, `error` says how it ended */
 };
 
 struct supervisor_event {

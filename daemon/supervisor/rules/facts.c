@@ -88,7 +88,7 @@ static enum instance_state current_instance_state(const struct supervisor *s)
     if (s->phase <= PHASE_WAITING || !t->deadline.fence) {
         return INSTANCE_WAITING;
     }
-    if (s->phase >= PHASE_STOPPING) {
+    if (s->phase >= PHASE_STOPPING || t->has_forwarded_sigterm) {
         return INSTANCE_STOPPING;
     }
     if (is_instance_up(t)) {

@@ -29,8 +29,9 @@ static struct raftd_query build_next_request(const struct step *x)
         .lease = x->tenure->lease,
         .ttl_ms = x->tenure->lease ? 0 : settings->ttl_ms,
         .is_service_ready = x->tenure->has_become_ready && step_all_resources_ready(x->tenure),
-        .is_stopping =
-            x->supervisor->phase == PHASE_STOPPING && supervisor_has_started_program(x->supervisor),
+        .is_stopping = (x->supervisor->phase == PHASE_STOPPING &&
+                        supervisor_has_started_program(x->supervisor)) ||
+                       x->tenure->has_forwarded_sigterm,
         .is_holder_paused = x->tenure->is_paused && x->supervisor->phase == PHASE_ACTIVE,
         .binds_to_cgroup = !x->tenure->has_left_cgroup,
         .is_check_failing = x->supervisor->check_error[0] && !x->tenure->has_become_ready,

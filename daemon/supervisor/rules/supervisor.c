@@ -15,7 +15,7 @@
 enum {
     /* added to a resource's linger time, which the claim must cover at the start */
     PREPARE_MS = 250,
-    SLOW_STOP_MS = 250,
+    SLOW_STOP_MS = 250, /* a stop that lasts this long is reported to raftd */
 };
 
 #define BIT(number) (1U << (unsigned)(number))
@@ -536,6 +536,15 @@ static void on_cgroup_escape(const struct step *x)
     deadline_renew_now(&x->tenure->deadline);
 }
 
+/* Reports the holder as stopping if its program takes time to end after a forwarded SIGTERM, so
+ * that load balancers stop sending clients to it. The phase and the deadline stay as they are,
+ * because whoever sent the signal decides how long the program may take. */
+static void on_sigterm_forwarded(const struct step *x)
+{
+    x->tenure->has_forwarded_sigterm = true;
+    deadline_renew_by(&x->tenure->deadline, x->now + SLOW_STOP_MS);
+}
+
 static void on_resource_down(const struct step *x)
 {
     struct tenure *t = x->tenure;
@@ -699,6 +708,8 @@ void supervisor_step(struct supervisor *s, mono_ms now, const struct supervisor_
                                                             [EVENT_ESCAPED] = on_cgroup_escape,
                                                             [EVENT_CHECK_FAILED] = on_check_failed,
                                                             [EVENT_STUCK] = on_resource_stuck,
+                                                            [EVENT_SIGTERM_FORWARDED] =
+                                                                on_sigterm_forwarded,
                                                             [EVENT_DOWN] = on_resource_down,
                                                             [EVENT_RELOAD] = on_reload};
     static void (*const phase_handlers[PHASE_DONE])(const struct step *) = {

@@ -123,6 +123,7 @@ struct tenure { /* the state of one place in the queue, and so of one fencing to
     struct deadline stuck_alarm; /* only schedules requests: see supervisor_is_lost_and_stuck() */
     uint64_t stuck_alarm_lease;  /* 0 if there is none yet */
     bool has_left_cgroup;        /* a resource has left the control group */
+    bool has_forwarded_sigterm;  /* see EVENT_SIGTERM_FORWARDED */
     bool has_raftctl_died;       /* see EVENT_ORPHANED */
     bool will_rejoin;            /* return to PHASE_OUTSIDE after the release */
     bool has_failed;             /* wait there for a back-off time */

@@ -117,6 +117,22 @@ def test_a_holder_that_stops_fails_the_check_and_one_that_starts_passes_it(make_
         assert move.end(30) == 0
 
 
+def test_a_holder_fails_the_check_while_its_program_stops_after_sigterm(single, start):
+    """With this TTL, no regular renewal could report the stop in time."""
+    node = single[1]
+    runs, stops = node.dir / "runs", node.dir / "stops"
+    script = on_sigterm(f"until test -e {stops}; do sleep 0.05; done; exit 0", f"touch {runs}")
+    holder = start(node, *LONG, command=("sh", "-c", script))
+    wait_until(runs.exists, 30, "the trap is set")
+    assert health(node).startswith("200")
+    holder.process.terminate()
+    wait_until(lambda: health(node) == "503 held through this node, but the holder is stopping", 30, "stopping")
+    assert holder.process.poll() is None
+    stops.touch()
+    assert holder.wait() == 0
+    assert health(node) == "503 the lock has no holder"
+
+
 def test_an_evicted_holder_is_not_found_and_hidden_locks_need_rights(make_cluster):
     if not (prefix := as_nobody()):
         pytest.skip("needs root or sudo without a password, to become another user")

@@ -28,7 +28,8 @@ static const char *const queries[] = {"add-lease",    "enter-lock", "hold-lock",
                                       "note-lock",    "move-lock",  "set-value"};
 static const char *const events[] = {
     "timer", "signal", "orphaned", "fitness", "reload", "link-up", "link-down", "answer",
-    "up",    "failed", "ails",     "stuck",   "ends",   "expired", "escaped",   "down"};
+    "up",    "failed", "ails",     "stuck",   "ends",   "expired", "escaped",   "sigterm-forwarded",
+    "down"};
 static const char *const endings[] = {"released", "died",          "check-failed",
                                       "stopped",  "address-taken", "attach-timeout"};
 static const char *const kinds[] = {"program", "check", "address", "unit"};
