@@ -456,20 +456,27 @@ static void put_why_lock_is_down(const struct scan_context *l, const struct scan
     }
 }
 
+/* Returns the advice for a lock that is down, as far as it does not depend on the leader. Returns
+ * NULL if the advice of the problem table applies. */
+static const char *lock_down_advice(const struct scanned_lock *k)
+{
+    return k->facts->is_paused ? problem_table[PROBLEM_LOCK_PAUSED].advice
+           : k->is_in_config   ? PROBLEM_LOCK_REPAIR
+               " If it was stopped for good, take it out of locks in [cluster]."
+                             : nullptr;
+}
+
 static void add_lock_down_problem(const struct scan_context *l, const struct scanned_lock *k,
                                   const struct service_record *r, struct problem_draft draft)
 {
     struct buf why = BUF_INIT;
 
     draft.has_never_run &= !k->facts->are_all_hosts_out;
-    draft.advice =
-        k->facts->is_paused ? problem_table[PROBLEM_LOCK_PAUSED].advice
-        : k->holder_flags.follows_leader && k->holder_flags.member != l->node_status.leader
-            ? "This lock follows the leader, but does not run there. Start it on the "
-              "leader, or run raftctl transfer with the name of its holder."
-        : k->is_in_config ? PROBLEM_LOCK_REPAIR
-            " If it was stopped for good, take it out of locks in [cluster]."
-                          : nullptr;
+    draft.advice = !k->facts->is_paused && k->holder_flags.follows_leader &&
+                           k->holder_flags.member != l->node_status.leader
+                       ? "This lock follows the leader, but does not run there. Start it on the "
+                         "leader, or run raftctl transfer with the name of its holder."
+                       : lock_down_advice(k);
     put_why_lock_is_down(l, k, r, &why);
     problem_add(l->problems, &draft, "the service of the lock %s is down: %s",
                 problem_escape_name(draft.subject).text, buf_str(&why));
@@ -525,10 +532,11 @@ static void find_problems_of_lock(const struct scan_context *l, const struct loc
 {
     const struct scanned_lock k = read_lock(l, f);
     const uint64_t key = services_key(SERVICE_LOCK, f->name);
-    const struct problem_draft draft = {
+    struct problem_draft draft = {
         .code = PROBLEM_LOCK_DOWN, .subject = f->name, .degrades_cluster = k.is_in_config};
 
     if (l->problems->lacks_leader_report) {
+        draft.advice = lock_down_advice(&k);
         services_add_last_outage(l, key, draft);
         return;
     }

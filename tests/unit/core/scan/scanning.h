@@ -1,0 +1,134 @@
+/* scanning.h - a simulated cluster whose members scan for problems after each step. */
+#ifndef RAFTD_TESTS_SCAN_SCANNING_H
+#define RAFTD_TESTS_SCAN_SCANNING_H
+
+#include "../node/leasing.h"
+#include "core/scan/problem_scan.h"
+
+enum { NODES = 3, TTL_S = 10, START_MS = 60000, STEP_MS = 100 };
+
+static struct {
+    struct rig *rig;
+    struct problem_scan surveys[NODES + 1];
+    bool is_critical[NODES + 1]; /* the service "a", at the last look */
+    bool is_unled[NODES + 1];    /* the lack of a leader is critical */
+    bool lacks_standby[NODES + 1];
+    char advice[NODES + 1][sizeof(struct problem){}.advice]; /* of the last `lock_down` */
+    uint32_t alarms; /* looks in which the service was critical */
+    struct application copies[NODES + 1];
+    uint32_t pids;
+    struct application_list listed; /* locks */
+    uint64_t renewed;               /* this lease, through node 1; 0: none */
+    uint64_t waiting;               /* this one, too */
+} w;
+
+static void look(raft_id id)
+{
+    static struct lock_scan locks;
+    static struct scan_result seen;
+    const struct scan_input in = {.now = w.rig->now,
+                                  .wall_ms = rig_wall_ms(w.rig),
+                                  .configured_locks = &w.listed,
+                                  .locks = &locks,
+                                  .free_bytes = HEALTH_UNKNOWN,
+                                  .reserve_bytes = HEALTH_UNKNOWN};
+    struct buf line = BUF_INIT;
+
+    lock_scan_all(w.rig->nodes[id], in.now, in.wall_ms, &locks);
+    problem_scan_run(&w.surveys[id], w.rig->nodes[id], &in, &seen, &line);
+    buf_done(&line);
+    w.is_critical[id] = w.is_unled[id] = w.lacks_standby[id] = false;
+    PROBLEM_EACH (p, &seen.problems) {
+        w.is_critical[id] |= p->severity == SEVERITY_CRITICAL && strcmp(p->subject, "a") == 0;
+        w.is_unled[id] |= p->severity == SEVERITY_CRITICAL && !p->subject[0];
+        w.lacks_standby[id] |=
+            p->code == PROBLEM_APPLICATION_NO_STANDBY || p->code == PROBLEM_LOCK_NO_STANDBY;
+        if (p->code == PROBLEM_LOCK_DOWN) {
+            memcpy(w.advice[id], p->advice, sizeof p->advice);
+        }
+    }
+    w.alarms += w.is_critical[id];
+}
+
+static void look_on_all(void)
+{
+    for (raft_id id = 1; id <= NODES; id++) {
+        if (!w.rig->dead[id]) {
+            look(id);
+        }
+    }
+}
+
+static void run(mono_ms duration)
+{
+    for (mono_ms passed = 0; passed < duration; passed += STEP_MS) {
+        if (w.renewed && passed % 1000 == 0) {
+            rig_forget_answers(w.rig);
+            (void)renew(w.rig, 1, w.renewed);
+        }
+        if (w.waiting && passed % 1000 == 0) {
+            (void)renew(w.rig, 1, w.waiting);
+        }
+        rig_run(w.rig, STEP_MS);
+        look_on_all();
+    }
+}
+
+static void open_cluster(void **state)
+{
+    memset(&w, 0, sizeof w);
+    w.rig = cluster(state, NODES, NODES);
+    w.rig->epoch_ms = UINT64_C(1700000000000);
+    for (raft_id id = 1; id <= NODES; id++) {
+        node_set_drained(w.rig->nodes[id], false);
+    }
+    run(5000);
+}
+
+static void restart(raft_id id)
+{
+    rig_restart(w.rig, id);
+    node_set_drained(w.rig->nodes[id], false);
+    w.surveys[id] = (struct problem_scan){0};
+}
+
+/* Only node 1 runs for that time. Returns when it has no critical lack of a leader any more. */
+static void lose_quorum(mono_ms duration)
+{
+    rig_kill(w.rig, 2);
+    rig_kill(w.rig, 3);
+    run(duration);
+    restart(2);
+    restart(3);
+    while (w.is_unled[1] || !rig_public(w.rig, 1).leader) {
+        rig_run(w.rig, 1);
+        look_on_all();
+    }
+}
+
+/* The service stays critical on node 1 for that time. */
+static void assert_stays_critical(mono_ms duration)
+{
+    for (mono_ms passed = 0; passed < duration; passed += STEP_MS) {
+        assert_true(w.is_critical[1]);
+        run(STEP_MS);
+    }
+}
+
+static void assert_critical_within(mono_ms from, mono_ms to)
+{
+    run(from);
+    assert_int_equal(w.alarms, 0);
+    run(to - from);
+    for (raft_id id = 1; id <= NODES; id++) {
+        assert_true(w.is_critical[id]);
+    }
+}
+
+static void assert_no_alarm(mono_ms duration)
+{
+    run(duration);
+    assert_int_equal(w.alarms, 0);
+}
+
+#endif
