@@ -271,9 +271,10 @@ void services_add_last_outage(const struct scan_context *l, uint64_t key,
     }
 }
 
-/* Adds the warning that a service has no standby, if it needs one or the warning is already open. A
- * warning about a lost standby that is not needed ends after a day, because the operator may have
- * removed it on purpose. */
+/* Adds the warning that a service has no standby, if it needs one or the warning is already open.
+ * An unlisted application needs one only shortly after it had one. Its warning then ends after a
+ * day, because the operator may have removed the standby on purpose. A lock that has had a standby
+ * needs one for as long as it is held, so its warning does not expire. */
 static void warn_of_no_standby(const struct scan_context *l, const struct problem_draft *draft,
                                bool needs_one)
 {
