@@ -149,7 +149,7 @@ const char health_details[] =
     "A cluster is healthy if it has a leader, all members answer the leader and reach each other, "
     "their disks work, no problem is critical, and it tolerates the failure of any one voter. "
     "With one or two voters it is therefore never healthy, so use --tolerates 0. An outage of an "
-    "application or of a lock in [cluster] locks counts even before it is critical. The line also "
+    "application counts at once, and that of a lock when it has lasted 10s. The line also "
     "names the worst other warning, which does not affect the result. Each member reports the "
     "leader's result, or its own if there is no leader or it cannot apply the leader's "
     "changes.\n\n"
