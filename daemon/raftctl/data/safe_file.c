@@ -314,17 +314,19 @@ int place_write_atomic(const char *path, const struct file_write_request *conten
     return error ? fail_with_errno(e, error, "write", path) : code;
 }
 
-int place_rename_to_backup(const char *path, const char *suffix, struct ctl_error *e)
+int place_rename_to_backup(const char *path, const char *suffix, unsigned *number,
+                           struct ctl_error *e)
 {
     char name[NAME_SIZE];
     struct resolved_path p;
 
+    *number = 0;
     if (place_resolve_path(path, false, &p, e)) {
         return e->code;
     }
     int error = p.exists ? EEXIST : 0;
-    for (unsigned n = 1; error == EEXIST; n++) {
-        (void)snprintf(name, sizeof name, "%s%s%u", p.name, suffix, n);
+    while (error == EEXIST) {
+        (void)snprintf(name, sizeof name, "%s%s%u", p.name, suffix, ++*number);
         error = rename_and_sync(p.dir_fd, p.name, name, true);
     }
     place_close(&p);

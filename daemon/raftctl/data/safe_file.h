@@ -64,8 +64,10 @@ struct file_write_request {
  * durable when it returns. */
 int place_write_atomic(const char *path, const struct file_write_request *content,
                        struct ctl_error *e);
-/* Renames a file by adding the suffix and the first free number. A missing file is no error. */
-int place_rename_to_backup(const char *path, const char *suffix, struct ctl_error *e);
+/* Renames a file by adding the suffix and the first free number, which it stores in `number`. A
+ * missing file is no error, and gives the number 0. */
+int place_rename_to_backup(const char *path, const char *suffix, unsigned *number,
+                           struct ctl_error *e);
 int place_remove_file(const char *path, struct ctl_error *e);
 /* Creates the directory unless it exists. If it belongs to root, it gets the given owner. */
 int place_make_dir(const char *path, struct file_permissions permissions, struct ctl_error *e);

@@ -687,7 +687,7 @@ int host_files_add_tls(struct host_files *s, const struct invitation *in, struct
     int code = plan_check(&s->plan, e);
     for (size_t f = HOST_KEY; code == 0 && f <= HOST_CA; f++) {
         code = host_files_has_file(s, (enum host_file)f)
-                   ? place_rename_to_backup(s->tls_paths[f], ".old", e)
+                   ? place_rename_to_backup(s->tls_paths[f], ".old", &(unsigned){0}, e)
                    : 0;
         code = code ? code : host_files_write_tls(s, (enum host_file)f, bytes[f], e);
     }

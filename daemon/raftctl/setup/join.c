@@ -320,18 +320,19 @@ static void plan_shared_settings(const struct join_command *j)
 static int rename_old_tls_files(const struct join_command *j, struct ctl_error *e)
 {
     const bool is_all = has_other_ca(j);
+    unsigned number = 0;
     int code = 0;
 
     for (size_t f = is_all ? HOST_CA_KEY : HOST_CA; code == 0 && f <= HOST_CA; f++) {
-        code = place_rename_to_backup(j->files->tls_paths[f], ASIDE, e);
+        code = place_rename_to_backup(j->files->tls_paths[f], ASIDE, &number, e);
     }
     if (code == 0 && is_all) {
         ctl_note(j->ctl, "the files of the earlier cluster are kept as %s/tls/*" ASIDE "*",
                  j->files->config_dir);
     } else if (code == 0) {
         ctl_note(j->ctl,
-                 "the invitation has other CAs; those of this host are kept as %s" ASIDE "*",
-                 j->files->tls_paths[HOST_CA]);
+                 "the invitation has other CAs; those of this host are kept as %s" ASIDE "%u",
+                 j->files->tls_paths[HOST_CA], number);
     }
     return code;
 }

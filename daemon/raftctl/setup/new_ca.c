@@ -176,11 +176,12 @@ static int install_ca(struct ca_change *c, struct ctl_error *e)
                                            .permissions = {geteuid(), getegid(), 0600},
                                            .must_not_exist = true};
     const bool had_key = access(c->key_path, F_OK) == 0;
+    unsigned number = 0;
     int code = has_tls(c) ? renewal_apply(c->ctl, c->inv, &c->invitation, e) : 0;
 
-    code = code || !had_key ? code : place_rename_to_backup(c->key_path, ".old", e);
+    code = code || !had_key ? code : place_rename_to_backup(c->key_path, ".old", &number, e);
     if (code == 0 && had_key) {
-        ctl_note(c->ctl, "the former key is kept as %s.old with a number", c->key_path);
+        ctl_note(c->ctl, "the former key is kept as %s.old%u", c->key_path, number);
     }
     code = code ? code : place_write_atomic(c->key_path, &key, e);
     return code || has_tls(c) ? code : renewal_apply(c->ctl, c->inv, &c->invitation, e);

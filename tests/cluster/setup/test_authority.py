@@ -143,7 +143,9 @@ def test_a_step_that_is_too_early_is_refused(make_cluster):
     step(cluster, "--renew", 2, 3)
     step(cluster, "--trust-only", 1, 2, 3)
 
-    sh(cluster, "raftctl new-authority")
+    former_key = sh(cluster, "cat n1/tls/ca.key")
+    kept_as = re.search(r"the former key is kept as (.*)", sh(cluster, "raftctl new-authority"))[1]
+    assert sh(cluster, f"cat {kept_as}") == former_key
     assert "is not finished" in sh(cluster, "raftctl new-authority")
     assert "invite web2 --trust" in step(cluster, "--renew", 1, expect=1)
     assert "invite NAME --trust" in step(cluster, "--renew", 2, expect=1)

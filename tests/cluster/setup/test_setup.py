@@ -310,7 +310,7 @@ def test_files_that_differ_from_the_line_are_replaced_before_the_first_start(fir
     line, certificate = invite(first, node, "--host", "a.example"), (node.tls / "node.crt").read_bytes()
     authorities = (node.tls / "ca.crt").read_bytes() * 2
     (node.tls / "ca.crt").write_bytes(authorities)
-    assert "ca.crt.old" in run(node, "join", line=line).stderr
+    assert "ca.crt.old1\n" in run(node, "join", line=line).stderr
     assert (node.tls / "node.crt").read_bytes() != certificate
     assert (node.tls / "ca.crt.old1").read_bytes() == authorities
     (node.tls / "node.key").unlink()
