@@ -128,7 +128,7 @@ static const struct {
                               .needs_cluster_id = false},
     [CACHE_FILE_PROBLEMS] = {"problems", 2 * PAST_PROBLEMS_BYTES_MAX + AUDIT_LOG_BYTES_MAX,
                              restore_problems, encode_problems,
-                             "a part of the history of problems and orders is lost",
+                             "a part of the history of problems and admin commands is lost",
                              .needs_cluster_id = true, .write_interval_ms = 1000,
                              .write_bytes_per_ms = 16},
     [CACHE_FILE_BACKUP] = {"backup", SERVER_BACKUP_FILE_BYTES, raftd_backup_result_restore,

@@ -99,7 +99,7 @@ def test_init_tls_a_lock_and_top(root, furnish):
     root.start()
     assert re.search(r"^tls +on", root.shell("raftctl status"), re.M)
     assert root.shell("raftctl -q lock web -- sh -c 'echo fence $RAFTD_FENCE'").startswith("fence ")
-    with Terminal(*root.command("raftctl top")) as terminal:  # without terminfo: one picture
+    with Terminal(*root.command("raftctl top")) as terminal:  # without terminfo: one snapshot
         terminal.shows("leader")
         assert terminal.process.wait(30 * SLOWDOWN) == 0
     root.copy(next(x for x in ("/lib/terminfo/x/xterm", "/usr/share/terminfo/x/xterm") if os.path.exists(x)))

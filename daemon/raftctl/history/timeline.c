@@ -130,7 +130,7 @@ static const struct {
     const char *rows_field, *time_field;
     const char *kind; /* NULL to use the row's severity */
     void (*put_event_text)(const json_t *answer, const json_t *row, struct buf *out);
-} sources[] = {{"orders", "at_ms", "order", put_audit_record},
+} sources[] = {{"orders", "at_ms", "admin", put_audit_record},
                {"changes", "at_ms", "leader", put_leader_change},
                {"failures", "since_ms", "failure", put_failure},
                {"past_problems", "since_ms", NULL, put_problem}};
@@ -219,7 +219,8 @@ void timeline_render(const struct command_result *r, struct buf *out)
     }
     render_history(r, out);
     if (terminal_columns()) {
-        buf_put_str(out,
-                    "GAP is only the changeover. For outages and orders: raftctl history --all\n");
+        buf_put_str(
+            out,
+            "GAP is only the changeover. For outages and admin commands: raftctl history --all\n");
     }
 }

@@ -122,8 +122,9 @@ int top_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
         return print_overview_once(ctl, inv, e);
     }
     if (!screen_open()) {
-        ctl_note(ctl, "TERM names no terminal that can move its cursor, so top prints one picture. "
-                      "Set TERM=xterm, or install the terminfo files of ncurses");
+        ctl_note(ctl,
+                 "TERM names no terminal that can move its cursor, so top prints one snapshot. "
+                 "Set TERM=xterm, or install the terminfo files of ncurses");
         return print_overview_once(ctl, inv, e);
     }
     int code = run_interactive_view(ctl, inv, e);

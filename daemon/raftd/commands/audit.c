@@ -24,9 +24,9 @@ static void log_record(void *server, const struct audit_record *o)
 
     (void)server;
     log_notice("admin",
-               !o->has_ended ? "an order was given"
-               : has_failed  ? "an order has failed"
-                             : "an order has succeeded",
+               !o->has_ended ? "a command has begun"
+               : has_failed  ? "a command has failed"
+                             : "a command has succeeded",
                LOG_STR("command", o->command), LOG_STR("arguments", o->arguments),
                LOG_STR("user", o->user),
                o->uid == AUDIT_NO_UID ? LOG_STR("uid", NULL) : LOG_U64("uid", o->uid),
@@ -189,7 +189,8 @@ static const char *check_audit_request(const struct admin_request *r)
     return r->job_run.id && r->text_argument[0] && r->job_run.exit_status <= UINT8_MAX &&
                    r->lock_end_reason <= INT32_MAX
                ? NULL
-               : "an order needs its command in text, and a run with an id and a status below 256";
+               : "an audit record needs its command in text, and a run with an id and a status "
+                 "below 256";
 }
 
 /* Handles `begin-order` and `end-order`. The end repeats the whole record, because raftd may have

@@ -201,16 +201,16 @@ def test_it_ends_with_its_terminal_even_without_sighup(node, terminal):
 
 
 @pytest.mark.parametrize("env", ["TERM=dumb", "-u TERM"])
-def test_a_simple_terminal_gets_one_picture(node, terminal, env):
+def test_a_simple_terminal_gets_one_snapshot(node, terminal, env):
     terminal.resize(80, 40)
     terminal.enter(f"env {env} {top(node)}")
-    terminal.shows("top prints one picture", "^-- History")
+    terminal.shows("top prints one snapshot", "^-- History")
     left_with(terminal, 0)
 
 
 # ---- Without a terminal ----
 
-def test_a_pipe_gets_one_picture_and_no_claim(node):
+def test_a_pipe_gets_one_snapshot_and_no_claim(node):
     text = node.run("top", text=True).stdout
     assert "0 writes/s" in text and "-- Members: 1" in text and "\x1b" not in text
     status = node.ok("top")["status"]

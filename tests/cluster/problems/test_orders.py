@@ -38,9 +38,9 @@ def test_each_member_knows_who_ordered_a_step_down(trio):
         order, = await_orders(node, ("step-down", "succeeded"))
         assert order["user"].endswith(USER) and order["uid"] == os.geteuid()
         assert (order["member"], order["member_name"], order["status"]) == (giver.id, f"n{giver.id}", 0)
-        assert re.search(rf"order has succeeded command=step-down user=.*{USER}.* name=n{giver.id} ", node.log_text())
+        assert re.search(rf"a command has succeeded command=step-down user=.*{USER}.* name=n{giver.id} ", node.log_text())
     lines = giver.run("history", "--all", text=True).stdout.splitlines()
-    assert re.search(rf" order +step-down, by .*{USER} on n{giver.id}: succeeded in \d", lines[-2])
+    assert re.search(rf" admin +step-down, by .*{USER} on n{giver.id}: succeeded in \d", lines[-2])
     assert re.search(r" leader +n\d leads in term \d+, after .* without a leader: .* handed over", lines[-1])
     assert "step-down" not in giver.run("history", text=True).stdout
 
@@ -76,7 +76,7 @@ def test_orders_outlast_their_member_and_reach_one_that_was_down(make_cluster):
         node.stop()
     text = absent.start().run("history", "--all", text=True).stdout
     for words in ("drain", "undrain", f"remove-server {giver.id} --force"):
-        assert re.search(rf" order +{words}, by .*{USER} on n{giver.id}: ", text), text
+        assert re.search(rf" admin +{words}, by .*{USER} on n{giver.id}: ", text), text
 
 
 def test_an_order_needs_no_quorum_to_be_recorded(trio):
@@ -114,7 +114,7 @@ def test_a_new_member_knows_who_invited_it(make_cluster):
 def test_a_report_of_an_order_is_checked(single):
     with AdminSocket(single[1].sock) as admin:
         admin.send(("begin-order", {"text": "drain"}))
-        assert "an order needs" in admin.reply()[1]
+        assert "an audit record needs" in admin.reply()[1]
     assert not orders(single[1])
 
 
