@@ -289,12 +289,13 @@ static const struct {
     {"maintain", OPT_WAIT_TIMEOUT,
      "give up if the maintenance cannot begin within D (default: never)"},
     {"maintain", OPT_FORCE,
-     "turn obstacles into warnings, but still wait for the permit and for jobs of raftctl once, "
-     "and still refuse if a program could not restart"},
+     "turn obstacles into warnings, but still wait for contact with the leader, for the permit "
+     "and for jobs of raftctl once, and still refuse if a program could not restart"},
     {"maintain", OPT_CLEAN_UP, "end the maintenance after a boot (for raftd-maintain.service)"},
     {"once", OPT_VALUE, "the name to record with the run (default: this host's name)"},
     {"once", OPT_WAIT_TIMEOUT,
-     "how long to wait for another run or holder (default and limit: one period, at least 30s)"},
+     "how long to wait for another run or holder (default and limit: one period, but at least 30s, "
+     "and 28d for month)"},
 };
 
 const char *options_help(const struct command *command, enum option_id id)

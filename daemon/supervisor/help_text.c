@@ -145,10 +145,10 @@ const char once_details[] =
     "and runs CMD only after no host has run it for a whole period. A clock that jumps ahead "
     "causes one extra run, and a period may be skipped if it jumps back.\n\n"
     "If the job is due while an earlier run or another client holds the lock, raftctl waits for "
-    "up to one period (at least 30s), or for a shorter --wait-timeout. It then exits with 124, or "
-    "with 0 if this period's run is still in progress. With --retry, give --wait-timeout 0 if the "
-    "timer fires many times per period. Even then raftctl waits 0.25s, or up to 2s in a slow "
-    "cluster, because a faster host may be about to record its start.\n\n"
+    "up to one period (at least 30s, and 28 days for a month), or for a shorter --wait-timeout. It "
+    "then exits with 124, or with 0 if this period's run is still in progress. With --retry, give "
+    "--wait-timeout 0 if the timer fires many times per period. Even then raftctl waits 0.25s, or "
+    "up to 2s in a slow cluster, because a faster host may be about to record its start.\n\n"
     "If CMD exits with 0, the run lasts until the processes left in its session have ended. "
     "Detached processes are then stopped.\n\n" ABOUT_STATUSES;
 
