@@ -128,6 +128,9 @@ static void put_change(struct jw *j, const struct node *node, const struct lock_
     lock_changes_put_member_id(j, "previous", c->previous_member);
     jw_bool_if_true(j, "killed", c->was_killed);
     lock_analysis_put_reason(c, node_label(node, c->previous_member).text, &reason);
+    if (lock_analysis_expired_without_quorum(log, c, leaders)) {
+        buf_put_str(&reason, "; this node had no quorum at that time");
+    }
     jw_str(j, "reason", buf_str(&reason));
     if (c->failure) {
         cause_put_json(j, "failure", &c->failure->cause, node_label(node, c->previous_member).text,

@@ -105,6 +105,8 @@ static void lose_claim(const struct step *x, const char *why)
     deadline_mark_claim_lost(&x->tenure->deadline);
     if (begin_stop(x)) {
         outcome_set_claim_end(x, CLAIM_END_LOST, why);
+        /* An interrupted start is no finished work, even if the program has not started yet. */
+        x->tenure->release_cause = x->tenure->started_count ? ENDING_STOPPED : ENDING_RELEASED;
     }
 }
 

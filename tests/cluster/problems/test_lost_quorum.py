@@ -2,7 +2,9 @@
 import contextlib
 
 import pytest
+from exec_jobs import Exec
 from harness import wait_until
+from lock_jobs import holding
 from problems import await_end, await_problem, codes, listed, past, watched
 from restarted import Unit
 
@@ -37,6 +39,20 @@ def test_the_history_has_one_problem_and_does_not_blame_the_survivor(make_cluste
     wait_until(lambda: all(each["until_ms"] for each in past(survivor)), 10, "all problems have ended")
     assert [each["code"] for each in past(survivor, severity="critical")] == ["no_quorum"]
     assert not [each for node in killed for each in past(node, subject=f"n{survivor.id}")]
+
+
+def test_the_views_name_the_loss_as_a_past_cause(make_cluster, start):
+    """Any member may be elected afterwards, and the holder's release may or may not reach it."""
+    cluster = make_cluster(3, options=SLOW).formed()
+    survivor = cluster.leader()
+    holder = holding(start(survivor, "--ttl", "8s"))
+    with Exec(survivor, "sleep", "1d", options=["--name", "app"]) as program:
+        program.running()
+        with lost_quorum(cluster, survivor, 0):
+            holder.gone(30)
+        end, = wait_until(lambda: survivor.ok("history", "--lock", "m")["changes"][1:], 60, "the holder has left")
+    assert end["cause"] == "expired"
+    assert end["reason"] == f"the lease expired on n{survivor.id}; this node had no quorum at that time"
 
 
 @pytest.mark.slow

@@ -149,12 +149,31 @@ uint64_t lock_analysis_undetected_ms(const struct lock_log *log, const struct lo
                        : 0;
 }
 
+bool lock_analysis_expired_without_quorum(const struct lock_log *log,
+                                          const struct lock_change *change,
+                                          const struct leader_history *leaders)
+{
+    const uint64_t lost_ms = lock_analysis_undetected_ms(log, change, leaders);
+
+    if (change->cause != LOCK_END_EXPIRED || !lost_ms || lost_ms == LOCK_HISTORY_NO_GAP) {
+        return false;
+    }
+    for (uint32_t i = count_leader_changes_until(leaders, change); i-- > 0;) {
+        const struct leader_history_change *c = leader_history_get(leaders, i);
+
+        if (c->cause == LEADER_HISTORY_NO_QUORUM) {
+            return c->at_ms >= change[-1].at_ms && elapsed_ms(c->at_ms, change->at_ms) < lost_ms;
+        }
+    }
+    return false;
+}
+
 /* Returns true if a holder whose lease expired may never have run, because its last renewal may
  * date from when it was still waiting. That happens after a power cut of all hosts. */
 static bool may_not_have_run(const struct lock_change *end, const struct lock_change *begin,
                              const struct leader_history *leaders)
 {
-    if (!begin || end->cause != LOCK_END_EXPIRED || !lock_cause_is_end(begin->cause)) {
+    if (!begin || !lock_change_is_unreported_expiry(end) || !lock_cause_is_end(begin->cause)) {
         return false;
     }
     const uint64_t delay_ms = leaderless_delay_ms(end, 0, leaders);

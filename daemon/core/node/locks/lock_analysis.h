@@ -47,6 +47,11 @@ uint64_t lock_analysis_max_downtime(const struct lock_log *log, const struct loc
  * its host was off. Returns LOCK_HISTORY_NO_GAP if that is not known. */
 uint64_t lock_analysis_undetected_ms(const struct lock_log *log, const struct lock_change *change,
                                      const struct leader_history *leaders);
+/* Returns true if this change is an expiry, and this node lost the quorum in the time in which the
+ * holder should have renewed its lease. */
+bool lock_analysis_expired_without_quorum(const struct lock_log *log,
+                                          const struct lock_change *change,
+                                          const struct leader_history *leaders);
 
 /* Returns the machine-readable word for the cause of a change. */
 const char *lock_analysis_cause_word(const struct lock_change *change);

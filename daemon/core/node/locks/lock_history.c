@@ -242,9 +242,14 @@ static bool lease_had_flag(const struct state *state, enum candidate_flag mark, 
 static void set_end_cause(const struct lock_record *r, const struct history_event *e,
                           struct lock_change *out)
 {
-    enum lock_end end = lock_end_from_entry(e->command);
     const struct instance_facts facts = lock_end_failure_facts(e->command);
+    enum lock_end end = lock_end_from_entry(e->command);
 
+    /* A holder that could not renew its lease in time stops its work, and then tries to release the
+     * lock. The cause must not depend on whether that release or the expiry is committed first. */
+    if (end == LOCK_END_STOPPED && facts.cause.code == CAUSE_CLAIM_LOST) {
+        end = LOCK_END_EXPIRED;
+    }
     out->failure = facts.cause.code ? mem_dup(&facts, sizeof facts) : NULL;
     out->expired_ttl_ms = end == LOCK_END_EXPIRED ? r->ttl_ms : 0;
     out->free_before_ms = out->fence ? 0 : LOCK_HISTORY_NO_GAP;
@@ -348,7 +353,7 @@ static bool is_once_job_lock(const struct state *state, const struct lock_record
 static bool has_never_run(const struct lock_record *r, const struct lock_change *begin,
                           const struct lock_change *end)
 {
-    return r->holder_reports_stops && end->cause == LOCK_END_EXPIRED &&
+    return r->holder_reports_stops && lock_change_is_unreported_expiry(end) &&
            lock_cause_is_end(begin->cause) && !begin->is_evicted && begin->term == end->term &&
            end->at_ms + end->expired_ttl_ms / 10 < begin->at_ms + end->expired_ttl_ms;
 }

@@ -70,6 +70,12 @@ static inline bool lock_change_is_unused_expiry(const struct lock_change *change
     return change->cause == LOCK_END_EXPIRED && !change->expired_ttl_ms;
 }
 
+/* Returns true if the holder's lease has expired without a report that its work had run. */
+static inline bool lock_change_is_unreported_expiry(const struct lock_change *change)
+{
+    return change->cause == LOCK_END_EXPIRED && !change->failure;
+}
+
 /* Estimates the time, on this node's clock, of a change that this process has not seen. A time far
  * in the future means that the clock has since been set back, so the change counts as old. */
 static inline uint64_t lock_change_guess_time(const struct lock_change *change, uint64_t now_ms)

@@ -84,10 +84,50 @@ static void test_the_file_keeps_the_newest_causes_of_each_lock(void **state)
     buf_done(&text);
 }
 
+/* The holders leave within their first TTL, so only their reports show that they have run. */
+static void test_a_stop_for_a_lost_claim_is_an_expiry(void **state)
+{
+    static const enum lock_end ends[] = {LOCK_END_STOPPED, LOCK_END_STOPPED, LOCK_END_DIED};
+    const struct instance_facts facts = {.has_ended = true, .cause.code = CAUSE_CLAIM_LOST};
+    struct leader_history leaders = {
+        .count = 3,
+        .ring = {{.at_ms = 0, .term = 1, .leader = 1, .cause = LEADER_HISTORY_FORMED},
+                 {.at_ms = 2, .term = 1, .cause = LEADER_HISTORY_NO_QUORUM},
+                 {.at_ms = 3, .term = 1, .leader = 1, .cause = LEADER_HISTORY_RESUMED}}};
+    struct lock_queue_entry c;
+
+    (void)state;
+    s = state_new();
+    lock_history_catch_up(&h, s, 1);
+    for (uint64_t lease = 1; lease <= 3; lease++) {
+        lock_queue_init(&c, "m", 1, lease);
+        c.member = 1;
+        c.yields_when_asked = true;
+        apply(lock_queue_enter_txn(&c, "v", 1, 10));
+    }
+    for (uint64_t lease = 1; lease <= 3; lease++) {
+        const struct state_op revoke = {.type = STATE_OP_REVOKE, .lease = lease};
+
+        apply(lock_end_txn_with_facts(&revoke, ends[lease - 1], &facts));
+    }
+    const struct lock_log *log = lock_history_find(&h, "m", 1)->log;
+    for (uint32_t i = 1; i <= 3; i++) {
+        const struct lock_change *end = &log->changes[i];
+
+        assert_string_equal(lock_analysis_cause_word(end), i < 3 ? "expired" : "died");
+        assert_true(end[-1].fence && !lock_change_is_unused_expiry(end));
+        /* The second holder began after the quorum had returned. */
+        assert_int_equal(lock_analysis_expired_without_quorum(log, end, &leaders), i == 1);
+    }
+    lock_history_done(&h);
+    state_free(s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_file_keeps_the_newest_causes_of_each_lock),
+        cmocka_unit_test(test_a_stop_for_a_lost_claim_is_an_expiry),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
