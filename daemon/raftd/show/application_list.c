@@ -222,10 +222,9 @@ static void put_failures_on_other_hosts(const struct report_status *s,
                                   (instance.is_standby && !leadership_obstacle_text(s, m));
 
         if (instance.last_end_kind == LOSS_MAJORITY) {
-            buf_put_str(out, ". ");
-            buf_put_str(out, m->label.text);
-            buf_printf(out, " lost the majority %s ago",
-                       human_duration_text(instance.ended_ms_ago).text);
+            buf_printf(out,
+                       ". Earlier interruption: %s ago on %s, which had no quorum at that time",
+                       human_duration_text(instance.ended_ms_ago).text, m->label.text);
         } else if (instance.last_end_kind == LOSS_FAILED && !is_mentioned) {
             put_how_instance_ended(". It", instance, out);
             buf_put_str(out, " on ");

@@ -1,5 +1,6 @@
 """A lost quorum is one critical problem, and the services that it has stopped are its consequences."""
 import contextlib
+import re
 
 import pytest
 from exec_jobs import Exec
@@ -53,6 +54,8 @@ def test_the_views_name_the_loss_as_a_past_cause(make_cluster, start):
         end, = wait_until(lambda: survivor.ok("history", "--lock", "m")["changes"][1:], 60, "the holder has left")
     assert end["cause"] == "expired"
     assert end["reason"] == f"the lease expired on n{survivor.id}; this node had no quorum at that time"
+    wait_until(lambda: re.search(rf"Earlier interruption: \S+ ago on n{survivor.id}, which had no quorum at that time",
+                                 str(survivor.status()["applications"])), 30, "the status has the interruption")
 
 
 @pytest.mark.slow

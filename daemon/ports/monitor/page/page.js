@@ -282,7 +282,7 @@ function drawMembers({status: {members, leader, health, membership, problems = [
 
 // ---- Applications ----
 
-const LOSSES = {failed: "failed", stopped: "stopped", lost_majority: "lost the majority"};
+const LOSSES = {failed: "failed", stopped: "stopped", lost_majority: "was interrupted by a quorum loss"};
 
 // The cause has no output of a script here, because raftd does not serve that on this port.
 const hasFailed = record => record?.state === "down" || record?.critical;
