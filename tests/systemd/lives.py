@@ -106,8 +106,8 @@ def stop_by_hand(hosts: Hosts) -> str:
 def mistakes_in_a_unit(hosts: Hosts) -> str:
     """Another host shows the cause. The unit is not enabled, so systemd forgets it after a skipped start."""
     host, viewer = hosts[:2]
-    mistakes = {"User=nobdy": "Failed at step USER", "Group=nobdy": "Failed at step GROUP",
-                "WorkingDirectory=/nowhere": "Failed at step CHDIR",
+    mistakes = {"User=nobdy": "user credentials", "Group=nobdy": "group credentials",
+                "WorkingDirectory=/nowhere": "requested working directory",
                 "ReadWritePaths=/nowhere": "/nowhere: No such file",
                 "EnvironmentFile=/nowhere": "Failed to load environment files",
                 "[Unit]\nConditionPathExists=/nowhere": "ConditionPathExists=/nowhere",

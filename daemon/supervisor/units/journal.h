@@ -9,9 +9,14 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Replaces `text` with systemd's recent messages about the unit, as one line. They are only for
- * display. Messages from before `since_ms` on the wall clock are left out. If there are none, or if
- * journalctl fails or needs more than 0.5 s, `text` stays as it is. */
+/* Replaces `text` with the message that best explains a failure: the first of the most severe ones.
+ * `entries` is the output of `journalctl --output=json`. If no message qualifies, `text` stays as it
+ * is. Does no I/O. */
+void journal_choose_cause(const char *entries, char *text, size_t size);
+
+/* Replaces `text` with the recent message of systemd that explains the unit's failure. It is only
+ * for display. Messages from before `since_ms` on the wall clock are left out. If there are none, or
+ * if journalctl fails or needs more than 0.5 s, `text` stays as it is. */
 void journal_read_unit_log(const char *unit, uint64_t since_ms, char *text, size_t size);
 
 #endif

@@ -233,7 +233,7 @@ static void list_units(const struct unit_group *t, struct unit_manager_units *ou
     out->companions_offset += out->text[out->companions_offset] == ' ';
 }
 
-/* Replaces the reason in a failure report by the journal's messages if the unit has ended without
+/* Replaces the reason in a failure report by a journal message if the unit has ended without
  * an exit status or a signal, because only the journal then has the reason. */
 static void explain_failure(const struct unit_manager *s, struct unit_report *r)
 {

@@ -192,9 +192,10 @@ def test_the_journal_explains_a_unit_that_has_no_exit_status(hosts):
     host = hosts[0]
     host.write("unit = db.service\n")
     (host.dir / "broken").touch()
-    (host.dir / "journal").write_text("db.service: No such user\ndb.service: Failed at step USER\n")
+    (host.dir / "journal").write_text('{"PRIORITY": "3", "MESSAGE": "db.service: No such user"}\n'
+                                      '{"PRIORITY": "3", "MESSAGE": "db.service: Failed at step USER spawning test"}\n')
     host.serve()
-    wait_until(lambda: "db.service: No such user; Failed at step USER" in
+    wait_until(lambda: "db.service: No such user" in
                [change["failure"].get("output") for change in failures(host.node)], 30, "the history quotes it")
     assert "No such user" not in host.node.get("/v1/history?lock=m").text
 

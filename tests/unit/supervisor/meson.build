@@ -1,6 +1,7 @@
 # The file of a lock is tested with raftctl's table of commands.
 supervisor_tests = {'lockfile/lock_file': raftctl, 'process/guard': supervisor, 'process/job': supervisor,
-  'process/runner': supervisor, 'units/packages': supervisor, 'units/reset': supervisor}
+  'process/runner': supervisor, 'units/journal': supervisor, 'units/packages': supervisor,
+  'units/reset': supervisor}
 # A sanitizer needs its own code and memory, which are not locked.
 if get_option('b_sanitize') == 'none'
   supervisor_tests += {'process/pin': supervisor}
