@@ -19,11 +19,15 @@ import sys
 import urllib.request
 from typing import Any
 
-import yaml  # type: ignore[import]
+try:
+    import yaml  # type: ignore[import]
+except ImportError:
+    yaml = None
 
 CONFIG = os.environ.get("PATRONICTL_CONFIG_FILE", "/etc/patroni/config.yml")
 PRIMARY = ("primary", "master", "standby_leader")
 TIMEOUT_S = 2
+NO_YAML = "PyYAML is missing. Install the package python3-yaml (Debian, Ubuntu) or python3-pyyaml (RHEL)"
 
 Json = dict[str, Any]
 
@@ -104,8 +108,13 @@ def objection(name: str, members: dict[str, Json], settings: Json, is_before: bo
 
 
 def main() -> str | None:
+    if sys.argv[1:] == ["--help"]:
+        print(__doc__, end="")
+        return None
     if sys.argv[1:] not in (["before"], ["after"]):
         return __doc__
+    if not yaml:
+        return NO_YAML
     try:
         with open(CONFIG, encoding="utf-8-sig") as file:
             config = yaml.safe_load(file)

@@ -33,11 +33,15 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-import yaml  # type: ignore[import]
+try:
+    import yaml  # type: ignore[import]
+except ImportError:
+    yaml = None
 
 CONFIG = os.environ.get("PATRONICTL_CONFIG_FILE", "/etc/patroni/config.yml")
 SSH = shlex.split(os.environ.get("SSH", "ssh -o ConnectTimeout=10"))
 DEFAULT_TTL_S = 30
+NO_YAML = "PyYAML is missing. Install the package python3-yaml (Debian, Ubuntu) or python3-pyyaml (RHEL)"
 PREFIX_VARIABLES = ("PATRONI_NAMESPACE", "PATRONI_SCOPE", "PATRONI_CITUS_GROUP")
 RECORD = re.compile(r"lsn: (\w+/\w+), prev \S+ desc: (.*)")
 
@@ -244,6 +248,8 @@ class Database:
 
 
 def answer(question: str, *words: str) -> None:
+    if not yaml:
+        raise Refusal(NO_YAML)
     try:
         database = Database()
         print(json.dumps(database.state() if question == "--state" else database.record(*words)))

@@ -7,6 +7,7 @@ import shlex
 import shutil
 import socket
 import subprocess
+import sys
 import tempfile
 
 import pytest
@@ -78,6 +79,15 @@ def test_usage_and_a_host_that_does_not_answer(single, hosts, script):
 
 
 # ---- Patroni ----
+
+@pytest.mark.parametrize("script, word", [("patroni-first.py", "--state"), ("patroni-check.py", "before")])
+def test_only_the_configuration_needs_pyyaml(script, word):
+    """With -I and -S, Python finds only its standard library. `--state` is what runs on each host."""
+    usage, failed = (subprocess.run([sys.executable, "-I", "-S", shipped.share(script), each], capture_output=True,
+                                    text=True, check=False) for each in ("--help", word))
+    assert (usage.returncode, usage.stderr) == (0, "") and script in usage.stdout
+    assert failed.returncode == 1 and "python3-yaml" in failed.stderr and "Traceback" not in failed.stderr
+
 
 class Postgres:
     """One PostgreSQL without Patroni. It listens only in its directory."""
