@@ -363,11 +363,8 @@ void take_out_warn_of_ca_key(struct removal_command *t)
 
 void take_out_warn_of_interruption(struct removal_command *t)
 {
-    add_warning(t, json_sprintf("interrupted: %s stays a member, and takes locks again%s",
-                                departing_member_label(t).text,
-                                t->req.replaced_member_id
-                                    ? ". Repeat this command to finish the replacement"
-                                    : ""));
+    add_warning(t, json_sprintf("interrupted: %s stays a member, and takes locks again",
+                                departing_member_label(t).text));
 }
 
 /* ---- Other refusals and failures ---- */

@@ -1,4 +1,7 @@
 """A replacement keeps the role of the old member, and a learner can take the place of a voter."""
+import signal
+import subprocess
+
 import pytest
 from admin_socket import AdminSocket
 from exec_jobs import Exec
@@ -65,6 +68,26 @@ def test_a_learner_gets_the_vote_and_the_lock_of_a_live_voter(cluster):
             assert first.ok("replace-server", "n3", "n4", "--dry-run")["moves"] == ["m"]
             assert "m" in first.ok("replace-server", "n3", "n4", timeout="30s")["locks"]
             holding(standby)
+    assert cluster.roles(first) == REPLACED
+
+
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM], ids=["SIGINT", "SIGTERM"])
+def test_an_interrupted_replacement_says_so_and_can_be_repeated(cluster, start, number):
+    """The command waits for a standby on the new voter, because the lock has none."""
+    first = cluster[1]
+    holding(start(cluster[3]))
+    command = first.command("replace-server", "n3", "n4", timeout="1h", as_json=False)
+    with subprocess.Popen(["env", "--default-signal=INT", *command], stderr=subprocess.PIPE, text=True) as replacement:
+        try:
+            wait_until(lambda: cluster.roles(first) == {**VOTERS, 4: "voter"}, 30, "four members vote")
+            replacement.send_signal(number)
+            said = replacement.communicate(timeout=60)[1]
+        finally:
+            replacement.kill()
+    assert replacement.returncode == -number and "Repeat this command to finish the replacement" in said, said
+    standby = waiting(start(cluster[4]))
+    first.ok("replace-server", "n3", "n4", timeout="30s")
+    holding(standby)
     assert cluster.roles(first) == REPLACED
 
 
