@@ -99,6 +99,9 @@ def test_a_wrong_word_changes_nothing(cluster):
             assert first.ctl("replace-server", old, new, *options).error == "already_member", (old, new)
         assert first.ctl("replace-server", 3, 9, *options).code == 7
         assert first.ctl("replace-server", "n3", 3, *options).error == "invalid"
+    said = first.ctl("replace-server", "n3", "n2").message
+    assert said.startswith("n2 ") and "is a voter already, so nothing was changed. Name a learner" in said
+    assert "finish" not in said  # that advice would remove a healthy member
     kill(cluster, cluster[4])
     for options in ([], ["--dry-run"]):
         assert first.ctl("replace-server", 3, "n4", *options, timeout="30s").error in ("unreachable", "not_caught_up")

@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "core/node/peers/known.h"
+
 /* ---- Adding ---- */
 
 static void one_becomes_three_through_each_kind_of_node(void **state)
@@ -186,6 +188,31 @@ static void the_address_that_a_new_node_cannot_reach_is_named(void **state)
     assert_says(a, words);
     g.reaches = NULL;
     assert_code(rig_do(&g, 2, &add), 0); /* as the message says */
+    rig_done(&g);
+}
+
+static bool drop_from_four(struct rig *g, raft_id from, raft_id to, const struct peer_msg *msg)
+{
+    (void)g, (void)to, (void)msg;
+    return from == 4;
+}
+
+/* The learner's process has not dialed this leader, but it has acknowledged entries. */
+static void a_frozen_learner_is_not_blamed_on_the_firewall(void **state)
+{
+    (void)state;
+    struct rig g;
+
+    rig_grow(&g, 4, 3);
+    assert_code(add_learner(&g, 1, 4), 0);
+    rig_run(&g, 300);
+    known_find_peer(g.nodes[1], 4)->has_dialed_us = false;
+    g.drop = drop_from_four;
+    fill(&g, 1, 20);
+    rig_run(&g, 3000);
+    const struct node_answer *a = promote(&g, 1, 4, false);
+    assert_code(a, -RD_ENOT_CAUGHT_UP);
+    assert_null(strstr(a->message, "cannot connect back"));
     rig_done(&g);
 }
 
@@ -726,6 +753,7 @@ int main(void)
         cmocka_unit_test(progress_is_reported_but_not_too_often),
         cmocka_unit_test(a_request_that_times_out_has_the_progress),
         cmocka_unit_test(the_address_that_a_new_node_cannot_reach_is_named),
+        cmocka_unit_test(a_frozen_learner_is_not_blamed_on_the_firewall),
         cmocka_unit_test(the_address_of_a_follower_that_it_cannot_reach_is_named),
         cmocka_unit_test(growing_numbers_are_reported_now_and_then),
         cmocka_unit_test(a_member_is_not_added_twice),

@@ -33,6 +33,23 @@ static void assert_stays_learner(struct rig *g, raft_id id)
     assert_false(rig_member(g, 1, id)->auto_promote);
 }
 
+/* VOTER_LEARNER leads to the advice to promote that member, which is wrong for a dead one. */
+static void a_dead_learner_has_the_verdict_silent(void **state)
+{
+    (void)state;
+    struct node_health health;
+    struct rig g;
+
+    grow_with_learner(&g);
+    node_health_get(g.nodes[1], g.now, &health);
+    assert_int_equal(node_takeover_obstacle(g.nodes[1], &health, NULL, 4), VOTER_LEARNER);
+    rig_kill(&g, 4);
+    rig_run(&g, 3000);
+    node_health_get(g.nodes[1], g.now, &health);
+    assert_int_equal(node_takeover_obstacle(g.nodes[1], &health, NULL, 4), VOTER_SILENT);
+    rig_done(&g);
+}
+
 static uint32_t fewest_voters, most_voters;
 
 static bool count_voters(struct rig *g, raft_id from, raft_id to, const struct peer_msg *msg)
@@ -210,6 +227,7 @@ static void a_demotion_ends_a_waiting_replacement(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_dead_learner_has_the_verdict_silent),
         cmocka_unit_test(a_learner_is_replaced_by_a_learner),
         cmocka_unit_test(a_learner_that_was_to_vote_is_replaced_by_a_voter),
         cmocka_unit_test(the_role_of_a_removed_member_is_not_guessed),
