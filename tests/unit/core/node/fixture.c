@@ -600,8 +600,7 @@ void rig_step(struct rig *g)
     }
 }
 
-/* Skips the steps before `end` in which no node would have a turn. */
-static void skip_idle_steps(struct rig *g, mono_ms end)
+void rig_skip_idle_steps(struct rig *g, mono_ms end)
 {
     mono_ms next = end;
 
@@ -617,7 +616,7 @@ void rig_run(struct rig *g, mono_ms duration)
 
     wake_all(g);
     while (g->now < end) {
-        skip_idle_steps(g, end);
+        rig_skip_idle_steps(g, end);
         rig_step(g);
     }
 }

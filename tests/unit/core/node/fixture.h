@@ -101,6 +101,8 @@ raft_load_cb rig_no_load;                 /* these nodes store nothing on a disk
 /* Runs turns, delivers all messages, and lets the time pass. */
 void rig_run(struct rig *g, mono_ms duration);
 void rig_step(struct rig *g); /* one millisecond, with turns only for input and deadlines */
+/* Advances the time, so that the next rig_step() has a turn of some node, or reaches `end`. */
+void rig_skip_idle_steps(struct rig *g, mono_ms end);
 /* Runs until all running members follow one leader, and returns it. Fails the test after 10 s. */
 raft_id rig_leader(struct rig *g);
 struct blob *rig_put(const char *key, const char *value);

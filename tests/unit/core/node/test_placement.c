@@ -26,6 +26,7 @@
 #include <stdio.h>
 
 #include "asking.h"
+#include "base/minmax.h"
 #include "trace_files.h"
 
 enum { COPIES_MAX = 64, STEP_MS = 50, RESTART_MS = 1000 };
@@ -110,11 +111,16 @@ static void note_leader(void)
 
 static void run(uint64_t ms)
 {
-    for (uint64_t at = 0; at < ms; at++) {
+    const mono_ms began = g.now;
+
+    for (uint64_t at = 0; at < ms; at = g.now - began) {
         for (struct copy *c = s.copies; at % STEP_MS == 0 && c < s.copies + s.count; c++) {
             if (c->id && !g.dead[c->id]) {
                 act(c);
             }
+        }
+        if (!s.claims) { /* a claim can begin without a turn */
+            rig_skip_idle_steps(&g, began + min_u64(ms, at - at % STEP_MS + STEP_MS));
         }
         rig_step(&g);
         if (s.claims && s.leader && !g.dead[s.leader]) {
