@@ -15,7 +15,7 @@ jobs:
       fail-fast: false
       matrix:
         # Together, these are the parts of .ci/run.
-        parts: [static, unit sim explore worlds mutants tsan, cluster upgrade, apps, package systemd, asan]
+        parts: [static, unit sim explore worlds tsan, cluster upgrade, apps, package systemd, asan]
     runs-on: ubuntu-latest
     timeout-minutes: 45
     container:

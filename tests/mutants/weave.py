@@ -2,6 +2,7 @@
 """weave.py - build mutants into the core; one of them at a time can be switched on.
 
 usage: weave.py SOURCE OUTPUT     SOURCE is a file below daemon/
+       weave.py --check           fail if the text of a mutant is no longer in its source
        weave.py --list            number, name and place of each mutant
 
 A mutant is a small violation of one rule. The .toml files have the text in the source and its
@@ -81,6 +82,9 @@ def main():
     if sys.argv[1:] == ["--list"]:
         for row in mutants():
             print(row["number"], row["name"], row["file"])
+    elif sys.argv[1:] == ["--check"]:
+        for row in mutants():
+            place((DAEMON / row["file"]).read_text(), row)
     elif len(sys.argv) == 3:
         weave(*sys.argv[1:])
     else:

@@ -1,6 +1,5 @@
 """A bad version and its roll-back go through `raftctl maintain`. The verdict comes from what the programs write."""
 import contextlib
-import itertools
 import json
 import os
 import signal
@@ -121,7 +120,8 @@ def roll_back(web, order, sound):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", ["exec", "sidecar"])
-@pytest.mark.parametrize("order", ["".join(each) for each in itertools.permutations("012")])
+@pytest.mark.parametrize("order", [
+    "012", "210", *(pytest.param(order, marks=pytest.mark.sweep) for order in ("021", "102", "120", "201"))])
 def test_a_bad_version_and_its_roll_back_in_each_order(nodes, service, kind, order):
     web, turns = service(nodes, kind=kind), [nodes[int(place)] for place in order]
     for node, status in zip(turns, (0, 0, 125)):

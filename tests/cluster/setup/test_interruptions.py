@@ -22,6 +22,13 @@ SPELLINGS = {"id": lambda row: row["id"], "name": lambda row: row["name"], "addr
 each_spelling = pytest.mark.parametrize("spell", SPELLINGS.values(), ids=SPELLINGS)
 
 
+def each_spelling_slowly(usual):
+    """CI runs the case with this spelling, and scripts/soak runs the others."""
+    return pytest.mark.parametrize("spell", [
+        pytest.param(spell, id=name, marks=[] if name == usual else pytest.mark.sweep)
+        for name, spell in SPELLINGS.items()])
+
+
 def sweep(cluster, story, gone_is_missing=False):
     """The story is a generator. It yields a function that runs the command with a prefix, and then the result."""
     def play(prefix):
@@ -176,7 +183,7 @@ def test_set_address(two, spell):
 
 
 @pytest.mark.slow
-@each_spelling
+@each_spelling_slowly("name")
 def test_remove_server(two, spell):
     def story():
         old = member(two)
@@ -216,7 +223,7 @@ def test_a_leader_removes_itself(make_cluster):
 
 
 @pytest.mark.slow
-@each_spelling
+@each_spelling_slowly("id")
 def test_replace_server(two, spell):
     last = [member(two)]
 
@@ -318,7 +325,7 @@ def test_join(make_cluster):
 
 
 @pytest.mark.slow
-@each_spelling
+@each_spelling_slowly("address")
 def test_invite_in_place_of_a_member(make_cluster, spell):
     """The host is installed again, with its name and its address. The old member is an invitation that is open,
     because the command watches a voter for two election timeouts, with a request every 50 ms."""
