@@ -15,7 +15,7 @@ from cost import MIB, Cost, anonymous_bytes, shorten_quarantine
 from gateway import b64
 from grpc_client import (CONTINUATION, END_STREAM, GOAWAY, HEADERS, PING, PRIORITY, RST_STREAM, SETTINGS, Connection,
                          Status, begin, data, field, fields, frame, prefixed)
-from harness import CALM, wait_until
+from harness import CALM, die_with_parent, wait_until
 
 PUT = field(1, b"app/k") + field(2, b"v")
 WATCH = field(1, field(1, b"app/k"))
@@ -123,14 +123,25 @@ def flood(address, seconds):
         one.close()
 
 
+def take_priority():
+    """As in raftd's unit, because other tests would make each turn 20 times as long. The kernel may compare nice values
+    only within a session, so the process gets its own session, with the same priority."""
+    die_with_parent()
+    os.setsid()
+    with contextlib.suppress(PermissionError, FileNotFoundError):
+        os.setpriority(os.PRIO_PROCESS, 0, -15)
+        with open("/proc/self/autogroup", "w") as session:
+            session.write("-15")
+
+
 @pytest.mark.slow
 def test_floods_cost_bounded_memory_and_no_election(make_cluster):
     cluster = make_cluster(3, api=True)
     shorten_quarantine(*cluster)
+    for node in cluster:
+        node.prepare = take_priority
     leader = capable(cluster).leader()
     term = leader.status()["term"]
-    with contextlib.suppress(PermissionError):  # As in its unit. Other tests would make each turn 20 times as long.
-        os.setpriority(os.PRIO_PROCESS, leader.pid, -15)
     with Cost([leader], memory=224 * MIB, space=320 * MIB) as cost, Connection(leader.api) as modest:
         modest.ok("KV/Put", field(1, b"large") + field(2, bytes(500_000)))
         modest.ok("Lease/LeaseGrant", field(1, 60) + field(2, 7))
