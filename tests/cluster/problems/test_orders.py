@@ -38,7 +38,8 @@ def test_each_member_knows_who_ordered_a_step_down(trio):
         order, = await_orders(node, ("step-down", "succeeded"))
         assert order["user"].endswith(USER) and order["uid"] == os.geteuid()
         assert (order["member"], order["member_name"], order["status"]) == (giver.id, f"n{giver.id}", 0)
-        assert re.search(rf"a command has succeeded command=step-down user=.*{USER}.* name=n{giver.id} ", node.log_text())
+        assert re.search(rf"a command has succeeded command=step-down user=.*{USER}.* name=n{giver.id} ",
+                         node.log_text())
     lines = giver.run("history", "--all", text=True).stdout.splitlines()
     assert re.search(rf" admin +step-down, by .*{USER} on n{giver.id}: succeeded in \d", lines[-2])
     assert re.search(r" leader +n\d leads in term \d+, after .* without a leader: .* handed over", lines[-1])
