@@ -195,6 +195,7 @@ def test_remove_server(two, spell):
 
 
 @pytest.mark.slow
+@pytest.mark.sweep
 def test_remove_server_of_a_holder(two):
     def story():
         old = member(two)
@@ -239,6 +240,7 @@ def test_replace_server(two, spell):
 
 
 @pytest.mark.slow
+@pytest.mark.sweep
 def test_replace_server_of_a_holder(two):
     last = [member(two)]
 
@@ -256,7 +258,7 @@ def test_replace_server_of_a_holder(two):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("is_dead", [False, True])
+@pytest.mark.parametrize("is_dead", [pytest.param(False, marks=pytest.mark.sweep), True])
 def test_replace_server_by_a_learner(two, is_dead):
     two[1].ok("raise-level", 2, timeout="30s")
     new = member(two, "--learner")
@@ -275,6 +277,7 @@ def test_replace_server_by_a_learner(two, is_dead):
 
 
 @pytest.mark.slow
+@pytest.mark.sweep
 def test_replace_server_of_a_learner(two):
     last = [member(two, "--learner")]
 
@@ -343,6 +346,7 @@ def test_invite_in_place_of_a_member(make_cluster, spell):
 
 
 @pytest.mark.slow
+@pytest.mark.sweep
 def test_invite_in_place_of_a_learner(make_cluster):
     """A repeat may find that the learner is removed, and that nothing is invited yet."""
     first = found(make_cluster(0))
