@@ -1,4 +1,5 @@
 """A cluster of the previous release is upgraded by the steps of the changelog, and taken back."""
+import re
 import shutil
 from collections.abc import Callable
 from pathlib import Path
@@ -107,7 +108,8 @@ def expect_refusal(cluster: Cluster, words: str) -> None:
     for line in steps.UPGRADE.lines[0], steps.UPGRADE.lines[0].replace(" -- ", " --force -- "):
         outcome = type_line(host, line, TURN_S)
         expect(outcome.status == 125 and words in outcome.output, f"no refusal with {words!r}: {outcome}")
-    expect("drain" not in host.journal("raftd"), f"{host} was drained")
+    drains = [line for line in host.journal("raftd").splitlines() if re.search(r"\bdrain", line)]
+    expect(not drains, f"{host} was drained: {drains}")
 
 
 class Upgrade:
