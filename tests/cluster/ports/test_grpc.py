@@ -124,8 +124,8 @@ def flood(address, seconds):
 
 
 def take_priority():
-    """As in raftd's unit, because other tests would make each turn 20 times as long. The kernel may compare nice values
-    only within a session, so the process gets its own session, with the same priority."""
+    """Gives a new raftd the priority that it has in its unit, because other tests would make each turn 20 times as
+    long. The kernel may compare nice values only within a session, so raftd also gets a session with that priority."""
     die_with_parent()
     os.setsid()
     with contextlib.suppress(PermissionError, FileNotFoundError):

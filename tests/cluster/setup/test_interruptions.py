@@ -22,7 +22,7 @@ SPELLINGS = {"id": lambda row: row["id"], "name": lambda row: row["name"], "addr
 each_spelling = pytest.mark.parametrize("spell", SPELLINGS.values(), ids=SPELLINGS)
 
 
-def each_spelling_slowly(usual):
+def one_spelling_in_ci(usual):
     """CI runs the case with this spelling, and scripts/soak runs the others."""
     return pytest.mark.parametrize("spell", [
         pytest.param(spell, id=name, marks=[] if name == usual else pytest.mark.sweep)
@@ -183,7 +183,7 @@ def test_set_address(two, spell):
 
 
 @pytest.mark.slow
-@each_spelling_slowly("name")
+@one_spelling_in_ci("name")
 def test_remove_server(two, spell):
     def story():
         old = member(two)
@@ -224,7 +224,7 @@ def test_a_leader_removes_itself(make_cluster):
 
 
 @pytest.mark.slow
-@each_spelling_slowly("id")
+@one_spelling_in_ci("id")
 def test_replace_server(two, spell):
     last = [member(two)]
 
@@ -328,7 +328,7 @@ def test_join(make_cluster):
 
 
 @pytest.mark.slow
-@each_spelling_slowly("address")
+@one_spelling_in_ci("address")
 def test_invite_in_place_of_a_member(make_cluster, spell):
     """The host is installed again, with its name and its address. The old member is an invitation that is open,
     because the command watches a voter for two election timeouts, with a request every 50 ms."""
