@@ -255,7 +255,7 @@ static bool had_standby(const struct application_table *t, const struct table_co
 
 /* Adds the problems of one application. An application that is down in the table degrades the
  * cluster at once, and other outages are listed when they have lasted. Any local user can start a
- * minor application, so it raises no warning of its own. */
+ * minor application, so it raises no warning for being stopped or for lacking a standby. */
 static void add_application_problems(const struct scan_context *l,
                                      const struct application_table *t,
                                      const struct table_column *a, const struct service_record *r,

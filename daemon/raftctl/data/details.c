@@ -6,7 +6,8 @@
     "all earlier ones, even those of lost data, so no fencing token is used twice.\n\n"            \
     "The revision counts 100,000 per second since 2026, which keeps it within the 14 digits that " \
     "APISIX needs. If the data has a longer revision or was last written by 0.9.0 or earlier, "    \
-    "the revision counts microseconds since 1970 (16 digits)."
+    "the revision counts microseconds since 1970 (16 digits). Use --revision short only if no "    \
+    "client has seen a fencing token of 16 digits."
 
 const char backup_details[] =
     "The backup contains all writes that were acknowledged before the command began, and restore "
@@ -16,8 +17,9 @@ const char backup_details[] =
     "With --keep, FILE is a directory, which is created if necessary, and the backup is named "
     "after the UTC time and the cluster. raftd-backup.timer does this every day. Once the backup "
     "is on disk, all but the cluster's N newest backups are removed. Backups with a later date "
-    "are kept and not counted. If the disk is full, old backups are removed first, except the "
-    "newest intact one. If a backup with --keep fails or has no result after 15 minutes, raftd "
+    "are kept and not counted. If the disk is full, those removals happen before the new backup is "
+    "written, but the newest intact backup always stays. So the disk needs room for N backups, and "
+    "for at least two. If a backup with --keep fails or has no result after 15 minutes, raftd "
     "reports the problem backup_failed until the next success or --forget.\n\n"
     "If FILE is -, the backup is verified in memory and written to standard output. All other "
     "output, even with --json, goes to standard error. If standard output is a file that other "
