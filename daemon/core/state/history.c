@@ -140,6 +140,16 @@ uint64_t history_seek_revision(const struct history *h, uint64_t revision)
     return low;
 }
 
+struct change_summary history_summarize_before(const struct history *h, uint64_t revision)
+{
+    struct change_summary summary = summary_copy(&h->dropped_key_ranges);
+
+    for (uint64_t i = h->first_change, end = history_seek_revision(h, revision); i < end; i++) {
+        change_summarize(history_change_at(h, i), &summary);
+    }
+    return summary;
+}
+
 /* ---- Selecting the remains ---- */
 
 /* Few watches need a previous value, so previous values are dropped before whole revisions are. */

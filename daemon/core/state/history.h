@@ -50,6 +50,9 @@ const struct change *history_change_at(const struct history *h, uint64_t number)
  * there is none. */
 uint64_t history_seek_revision(const struct history *h, uint64_t revision);
 
+/* Returns a summary that covers all known changes before `revision`, including those that are still
+ * in the history. The caller frees the result. */
+struct change_summary history_summarize_before(const struct history *h, uint64_t revision);
 /* Returns the revisions before `oldest` that should be kept for idle watches (see remains.h), given
  * this summary of the changes before `oldest`. The largest previous values and revisions are left
  * out to meet the limits of remains.h. The caller frees the result. */

@@ -100,11 +100,8 @@ static void put_remains(struct history_writer *w, const struct history *h,
 static void put_summary_and_remains(struct history_writer *w, const struct history *h,
                                     uint64_t oldest)
 {
-    struct change_summary summary = summary_copy(&h->dropped_key_ranges);
+    struct change_summary summary = history_summarize_before(h, oldest);
 
-    for (uint64_t i = h->first_change, end = history_seek_revision(h, oldest); i < end; i++) {
-        change_summarize(history_change_at(h, i), &summary);
-    }
     put_summary(w, &summary);
     put_remains(w, h, &summary, oldest);
     summary_done(&summary);
@@ -312,11 +309,11 @@ static const char *check_history_fits_state(const struct history_reader *r)
 }
 
 /* Returns a summary of the changes before `oldest`, for saved bytes whose own summary is missing or
- * damaged. */
+ * damaged. After a snapshot, the history `h` can reach further back than the saved bytes. */
 static struct change_summary fallback_summary(const struct history *h, uint64_t oldest)
 {
     return h->dropped_key_ranges.since_revision < oldest
-               ? summary_copy(&h->dropped_key_ranges)
+               ? history_summarize_before(h, oldest)
                : (struct change_summary){.since_revision = oldest};
 }
 

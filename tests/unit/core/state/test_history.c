@@ -359,6 +359,29 @@ static void the_summary_joins_the_file_or_is_dropped(void **unused)
     }
 }
 
+/* A checkpoint that a snapshot has written can reach further back than a truncated file. */
+static void a_cut_file_hides_no_change_of_a_longer_history(void **unused)
+{
+    (void)unused;
+    struct buf snapshot = BUF_INIT;
+    const uint64_t start = change("a=1");
+
+    change("b=1");
+    change("c=1");
+    saved_encode_for_snapshot(world.state, 1 << 20, &snapshot);
+    save(SIZE_MAX);
+    for (size_t size = 0; size <= file.size; size++) {
+        crash();
+        saved_history_restore(world.state, snapshot.data, snapshot.size, false);
+        (void)saved_history_load(world.state, &OWNER, file.data, size);
+        const bool has_b = state_get_history_stats(world.state).oldest_revision <= start + 1;
+
+        expect("", start + 1, "b=1 c=1 ");
+        expect("", start, has_b ? "a=1 b=1 c=1 " : "compacted");
+    }
+    buf_done(&snapshot);
+}
+
 static void a_quiet_range_outlasts_crashes(void **unused)
 {
     (void)unused;
@@ -479,6 +502,7 @@ int main(void)
         TEST(the_history_overflows_during_the_search),
         TEST(a_quiet_range_needs_no_history),
         TEST(the_summary_joins_the_file_or_is_dropped),
+        TEST(a_cut_file_hides_no_change_of_a_longer_history),
         TEST(a_quiet_range_outlasts_crashes),
         TEST(an_outdated_or_damaged_summary_is_not_used),
         TEST(a_single_missed_put_is_made_up_for),
