@@ -16,6 +16,15 @@ def await_voters(voters: Hosts) -> None:
                    60, f"{host.name} sees the voters {wanted}")
 
 
+def make_steady(hosts: Hosts) -> None:
+    """Earlier tests have crashed hosts, and `maintain` would wait for those unsteady voters. The members tell each
+    other of the crashes, so all have to be down at once to forget them."""
+    for verb in ("stop", "start"):
+        for host in hosts:
+            host.run("systemctl", verb, "raftd")
+    await_voters(hosts)
+
+
 def form(hosts: Hosts) -> None:
     for line in readme.block("raftctl init"):
         hosts[0].shell(line)

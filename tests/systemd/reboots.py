@@ -98,17 +98,8 @@ def await_failed_check(host: Host, output: str = "") -> None:
                f"the check of this boot fails {output}")
 
 
-def make_steady(hosts: Hosts) -> None:
-    """Earlier tests have crashed hosts, and `maintain` would wait for those unsteady voters. The members tell each
-    other of the crashes, so all have to be down at once to forget them."""
-    for verb in ("stop", "start"):
-        for host in hosts:
-            host.run("systemctl", verb, "raftd")
-    members.await_voters(hosts)
-
-
 def time_of_reboots(hosts: Hosts) -> str:
-    make_steady(hosts)
+    members.make_steady(hosts)
     with redis(hosts, NO_EXPIRY) as (_, observer), Writers(hosts) as writers:
         for _round in range(ROUNDS):
             start_everywhere(hosts, "exec raftctl maintain --reboot")

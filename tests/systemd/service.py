@@ -2,6 +2,7 @@
 import subprocess
 import time
 
+import members
 import readme
 from hosts import READY_MS_MAX, Host, Hosts, Load, expect, told, wait_until
 
@@ -204,6 +205,7 @@ def backup_timer(hosts: Hosts) -> str:
 
 def environment_file(hosts: Hosts) -> str:
     """The unit also has the drop-in that the manual shows for port 53."""
+    members.make_steady(hosts)
     host = hosts[1]
     file, pid = host.root / "etc/default/raftd", host.show("MainPID")
     host.unit("raftd.service.d/variables.conf", "[Service]\nEnvironmentFile=/etc/default/raftd\n"
