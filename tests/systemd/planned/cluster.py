@@ -198,6 +198,14 @@ class Cluster:
         """What an operator does after a command that has failed."""
         on_each([*self.roles()], lambda host: host.shell("raftctl resume store || true; raftctl undrain || true"))
 
+    def repair_standbys(self) -> None:
+        """Restarts each waiting instance that has failed, as `status` advises. Otherwise raftd would not move a working
+        application to that host in a later round."""
+        for application in self.members[0].ctl("status").get("applications", []):
+            failed = (application.get("record") or {}).get("failed_standbys", [])
+            for host in (x for x in self.members if x.id() in failed):
+                host.run("systemctl", "restart", application["name"])
+
     def restore(self) -> None:
         """Undoes all that steps can leave."""
         wait_until(self.mend_members, 60, "the first three hosts are the voters")
@@ -206,5 +214,7 @@ class Cluster:
                 self.empty(host)
         on_each([x for x in self.members if self.units(x)],
                 lambda host: host.shell(f"raftctl undrain || true; systemctl start {self.units(host)}"))
+        self.await_standbys()
+        self.repair_standbys()
         self.await_standbys()
         self.await_no_alarm()
