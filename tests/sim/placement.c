@@ -323,14 +323,36 @@ static bool is_settled(struct sim *s)
     return !better_voter(&c, true);
 }
 
+/* Returns the time by which the leader has to try the better voter, or the present time if that is
+ * overdue. Rule 3 of raftctl(1) covers only equal scores. A voter that lacks an application of the
+ * leader can have a lower score, and is then tried only when its suspicion has ended. */
+static sim_us deadline_for_lower_score(struct sim *s)
+{
+    const struct sim_host *leader = leader_for(s, QUIET_US);
+    sim_us deadline = s->now;
+
+    if (leader) {
+        const struct scene c = scene_of(s, leader);
+        const raft_id id = better_voter(&c, true);
+
+        for (uint32_t i = 0; id && c.own.installed & ~c.of[id - 1].installed && i < SIM_GROUPS;
+             i++) {
+            deadline =
+                mono_later(deadline, s->hosts[id - 1].programs.doubted_until[i] + LONGEST_PAUSE_US);
+        }
+    }
+    return deadline;
+}
+
 void placement_check(struct sim *s)
 {
     if (!s->has_applications || s->knobs.slow) { /* a slow cluster may have no claims */
         return;
     }
     stand_still(s);
-    const bool settles =
-        sim_run_until(s, s->now + 2 * (sim_us)(s->knobs.hosts + 2) * LONGEST_PAUSE_US, is_settled);
+    const sim_us deadline = s->now + 2 * (sim_us)(s->knobs.hosts + 2) * LONGEST_PAUSE_US;
+    const bool settles = sim_run_until(s, deadline, is_settled) ||
+                         sim_run_until(s, deadline_for_lower_score(s), is_settled);
     const struct sim_host *leader = leader_for(s, QUIET_US);
 
     if (!leader) {
