@@ -20,6 +20,7 @@ API_IS_OPEN = "listen = 127.0.0.1:2379\nopen = yes\n"
 API_ALLOWS = "listen = 127.0.0.1:2379\nallow = nobody\n"
 NODE_IS_OPEN = "[node]\nopen = yes\n"
 NO_BARRIER = {"raftd-lock@store.service.d/barrier.conf": "[Service]\nEnvironment=RAFTCTL_BARRIER=none\n"}
+CHECKED_APPLICATIONS = "patroni", "lavinmq"
 SLACK_S = 2 * SLOWDOWN  # by which a move during the upgrade may take longer than an earlier one
 
 
@@ -40,9 +41,36 @@ def change_release(cluster: Cluster, package: Package) -> Round:
     return Round(on_all(steps.UPGRADE, cluster.members))
 
 
+def clean_up(cluster: Cluster) -> Round:
+    """Makes steps 5 and 6 of the changelog. A further rolling restart then relies on the package's own checks."""
+    def on(host: Host) -> None:
+        unit = host.root / "etc/systemd/system" / kinds.Exec.unit
+        text = unit.read_text()
+        for old, new in (" --grace 4s", ""), ("TimeoutStopSec=30s", "TimeoutStopSec=90s"):
+            expect(old in text, f"{unit} lacks {old!r}")
+            text = text.replace(old, new)
+        unit.write_text(text)
+        host.run("systemctl", "daemon-reload")
+        host.run("rm", *(f"/etc/raftd/maintain.d/{name}" for name in CHECKED_APPLICATIONS))
+
+    on_each(cluster.members, on)
+    return Round(on_all(steps.UPGRADE, cluster.members))
+
+
+def downgrade(cluster: Cluster, previous: Package) -> Round:
+    """The previous release runs no check by default, so its manual is followed again before the restart."""
+    restart = change_release(cluster, previous)
+    for name in CHECKED_APPLICATIONS:
+        for host in cluster.members:
+            kinds.follow_page(host, name)
+            expect((host.root / "etc/raftd/maintain.d" / name).exists(), f"{host} has no check for {name}")
+    return restart
+
+
 def with_all_applications(new: Package, previous: Package) -> list[Case]:
     return [Case("upgrade", "", lambda cluster: change_release(cluster, new)),
-            Case("way back", "", lambda cluster: change_release(cluster, previous))]
+            Case("clean-up", "", clean_up),
+            Case("way back", "", lambda cluster: downgrade(cluster, previous))]
 
 
 # ---- A cluster that the new release refuses as it is ----
