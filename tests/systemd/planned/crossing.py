@@ -119,7 +119,7 @@ def save_from_memory(cluster: Cluster, lost: Hosts) -> None:
     on_each(cluster.survivors(), recovery.delete_files)
     wait_until(lambda: "files_lost" in str(cluster.members[0].ctl("status")), 30, "raftd notices the loss")
     reader = reader_of(cluster)
-    reader.type(*reader.blocks("Lost or damaged files"))
+    reader.back_up_from_memory()
     reader.restore()
 
 

@@ -108,6 +108,19 @@ class Reader:
         after_check()
         self.type(*(exchanged(block, 1, first.number) for block in texts[at + 1:]))
 
+    def back_up_from_memory(self) -> None:
+        """If no leader confirms web1's backup, each member makes one, and web1 gets that of the highest revision."""
+        (_, line), = self.steps(*self.blocks("Lost or damaged files"))
+        first, *others = self.cluster.survivors()
+        outcomes = {first: type_line(first, line, LINE_S)}
+        if outcomes[first].status != 0:
+            outcomes |= {host: type_line(host, line, LINE_S) for host in others}
+        for host, outcome in outcomes.items():
+            expect(outcome.status == 0 or "no leader has confirmed" in outcome.output, f"on {host}: {outcome}")
+        best = max(outcomes, key=lambda host: int(re.findall(r"revision (\d+)", outcomes[host].output)[0]))
+        if best != first:
+            shutil.copy(*(host.root / line.split()[-1][1:] for host in (best, first)))
+
     def restore(self, replace_hosts: Callable[[], None] | None = None) -> None:
         """On new hosts, there is no old data to move away."""
         *stop, move, restore, _ = self.blocks("Restore from a backup")
