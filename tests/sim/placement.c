@@ -334,9 +334,9 @@ static sim_us deadline_for_lower_score(struct sim *s)
     if (leader) {
         const struct scene c = scene_of(s, leader);
         const raft_id id = better_voter(&c, true);
+        const bool lacks_application = id && c.own.installed & ~c.of[id - 1].installed;
 
-        for (uint32_t i = 0; id && c.own.installed & ~c.of[id - 1].installed && i < SIM_GROUPS;
-             i++) {
+        for (uint32_t i = 0; lacks_application && i < SIM_GROUPS; i++) {
             deadline =
                 mono_later(deadline, s->hosts[id - 1].programs.doubted_until[i] + LONGEST_PAUSE_US);
         }
