@@ -24,7 +24,7 @@ import time
 
 import lib_path  # noqa: F401
 from certs import Certs
-from harness import Cluster, Node, wait_until
+from harness import ANSWER_TIMEOUT, Cluster, Node, wait_until
 from load import percentiles
 from shaped import Uplinks, Wires
 
@@ -45,7 +45,7 @@ class Writers:
         self.threads = [threading.Thread(target=self.write, args=(i,)) for i in range(count)]
 
     def write(self, number):
-        with self.node.batch(timeout=None) as batch:  # with raftctl's default timeout
+        with self.node.batch(timeout=ANSWER_TIMEOUT) as batch:
             while not self.stopping.is_set():
                 began = time.monotonic()
                 answer = batch.ask(f"put large/{number} {self.value}", seconds=60)
