@@ -165,7 +165,10 @@ bool states_crash_is_due(struct sim *s, const struct sim_host *h)
 void states_checkpointed(struct sim *s, struct sim_host *h)
 {
     bool is_full = h->low && h->stall_until > s->now;
-    bool fits = !sim_chance(s, h->checkpoint->is_staged_part ? 10000 : 50000) && !is_full;
+    bool is_part = h->checkpoint->is_staged_part;
+    /* The leader pauses after each failed snapshot, so these faults stop with all others. */
+    bool fails = sim_chance(s, is_part ? 10000 : 50000) && !(is_part && s->recovering);
+    bool fits = !fails && !is_full;
     bool later =
         states_crash_is_due(s, h); /* the node knows of the checkpoint, and replaces its log */
 
