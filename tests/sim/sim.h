@@ -167,6 +167,7 @@ struct sim_history { /* of one process */
     uint64_t rebuilt;    /* up to this revision, previous versions may be unknown */
     uint64_t summarized; /* its summary may have come with changes up to this revision */
     uint64_t revision;   /* as of the last check */
+    uint64_t oldest;     /* its first revision after the last turn */
     raft_index snapshot;
     bool was_shed; /* for the snapshot that is being loaded, which brings another history */
 };

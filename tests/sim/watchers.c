@@ -387,14 +387,16 @@ void watchers_turn(struct sim *s, struct sim_host *h)
     bool installed = h->told_state != own->snapshot;
     bool jumped =
         installed && (own->was_shed || s->commits[h->told_state - 1].revision != own->revision);
+    uint64_t oldest = state_get_history_stats(state).oldest_revision, was_oldest = own->oldest;
 
+    own->oldest = oldest;
     own->was_shed &= !installed;
     if (!installed && state_revision(state) == own->revision) {
         return;
     }
     if (jumped) { /* it may have come with the sender's history */
         own->rebuilt = s->commits[h->told_state - 1].revision;
-        own->base = min_u64(own->rebuilt, state_get_history_stats(state).oldest_revision);
+        own->base = min_u64(own->rebuilt, oldest);
         own->summarized = s->revision;
         s->stats.histories += own->base < own->rebuilt;
     }
@@ -408,8 +410,9 @@ void watchers_turn(struct sim *s, struct sim_host *h)
     for (struct sim_watcher *w = s->watchers; w < s->watchers + SIM_WATCHERS; w++) {
         if (w->host == h) {
             w->was_idle = w->was_idle && !jumped;
-            w->lost_place |= jumped && is_within(s, w) &&
-                             w->resume <= state_get_history_stats(state).oldest_revision;
+            /* To find its place again, it needs that revision in both histories. */
+            w->lost_place |=
+                jumped && is_within(s, w) && (w->resume <= oldest || w->resume < was_oldest);
             if (!w->is_slow) {
                 read_some(s, w, UINT64_MAX);
             }
