@@ -17,9 +17,11 @@ KEPT_BY_SANITIZER = 384 * MIB if HAS_SANITIZER else 0  # of what was freed
 
 
 def shorten_quarantine(*nodes: Any) -> None:
-    """Makes AddressSanitizer reuse freed memory, from the next start on. By default it holds back up to 500 MiB."""
+    """Makes AddressSanitizer reuse freed memory, from the next start on. Otherwise it holds back up to 500 MiB of the
+    heap, and 10 MiB of stack frames."""
     for node in nodes:
-        node.env["ASAN_OPTIONS"] = os.environ.get("ASAN_OPTIONS", "") + ":quarantine_size_mb=1"
+        node.env["ASAN_OPTIONS"] = (os.environ.get("ASAN_OPTIONS", "") +
+                                    ":quarantine_size_mb=1:detect_stack_use_after_return=0")
 
 
 def _field_bytes(status: str, name: str) -> int:
