@@ -190,7 +190,9 @@ def test_without_apt_the_scripts_name_what_their_parts_lack(no_apt, tmp_path):
         (no_apt.bin / program).unlink(missing_ok=True)
     assert missing(no_apt.run("dev-cluster", "--dir", tmp_path / "c")) == ["program ninja"]
     assert missing(no_apt.run("test", "--quick")) == ["program ninja"]
-    assert missing(no_apt.run("test")) == [f"program {x}" for x in ("jq", "mandoc", "ninja", "shellcheck", "strace")]
+    # This machine may really lack the modules and schemas of the part `docs`.
+    programs = [x.removeprefix("program ") for x in missing(no_apt.run("test")) if x.startswith("program ")]
+    assert programs == ["jq", "mandoc", "ninja", "shellcheck", "strace"]
     assert missing(no_apt.run("test", "--only", "upgrade")) == ["program git", "program ninja", "program strace"]
     assert {"program chromium", "program psql", "program shellcheck"} < set(missing(no_apt.run("test", "--all")))
     (tmp_path / "xdist.py").write_text("raise ImportError\n")
