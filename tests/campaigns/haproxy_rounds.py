@@ -26,7 +26,6 @@ from campaign import run_campaign, say
 from harness import SLOWDOWN, Cluster, wait_until
 from load import percentiles
 
-EXAMPLE = shipped.example("haproxy.cfg")
 NOTICE_S = 2.5  # inter + fastinter + two times timeout check, and time to be scheduled
 
 
@@ -58,12 +57,12 @@ class Service(threading.Thread):
 
 class HAProxy:
     """The example of conf/, with the addresses of a test. `check` replaces the example's way to
-    check."""
+    check. `example` is its file, by default the installed one."""
 
-    def __init__(self, cluster, services, check=None):
+    def __init__(self, cluster, services, check=None, example=None):
         self.port = cluster.new_ports(1)[0]
         self.address = cluster.address
-        text = EXAMPLE.read_text()
+        text = (example or shipped.example("haproxy.cfg")).read_text()
         text = re.sub(r"^ *(log|option tcplog).*\n", "", text, flags=re.MULTILINE)
         text = re.sub(r"bind :\d+", f"bind {self.address}:{self.port}", text)
         for node, port in services:

@@ -16,13 +16,13 @@ from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
 import harness
-from example_sidecars import EXAMPLES
 from exec_jobs import family
 from failover import REST_S, leader_of, raftd_cluster, start_all
 
 sys.path.append(str(harness.ROOT / "tests/campaigns"))
 from haproxy_rounds import HAProxy, Service  # noqa: E402
 
+EXAMPLES = harness.ROOT / "conf/examples"  # the build of the benchmarks is not installed
 SCRAPE_S = 0.1
 PROBE_S = 0.005
 PROGRAM = "trap 'echo lose; exit' TERM; echo gain; sleep 1d & wait"
@@ -95,7 +95,7 @@ class BehindHAProxy(Application):
                          for node, port in ports]
         for service in self.services:
             service.start()
-        self.haproxy = stack.enter_context(HAProxy(cluster, ports))
+        self.haproxy = stack.enter_context(HAProxy(cluster, ports, example=EXAMPLES / "haproxy.cfg"))
 
     def reaches_successor(self, former: harness.Node) -> bool:
         session, served = self.haproxy.connect()

@@ -294,6 +294,12 @@ def dev_cluster(*words):
                           timeout=60)
 
 
+def test_the_benchmarks_need_no_earlier_build(tmp_path):
+    done = subprocess.run([ROOT / "scripts/bench", "--help"], env={**os.environ, "RAFTD_BUILD": str(tmp_path / "none")},
+                          capture_output=True, text=True, check=False)
+    assert done.returncode == 0 and "--hand-over" in done.stdout, done
+
+
 def test_dev_cluster_suggests_commands_for_its_directory(make_cluster, tmp_path):
     for action in ("status", "add"):
         assert f"scripts/dev-cluster --dir {tmp_path} starts one" in dev_cluster(action, "--dir", tmp_path).stderr
