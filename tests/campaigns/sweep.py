@@ -300,7 +300,13 @@ class Leads(Phase):
         bench.make_lead(bench.victim)
 
     def drive(self, bench):
+        def has_stored_all() -> bool:
+            state = bench.victim.ctl("status").obj or {}
+            return any(m["id"] == bench.victim.id and m["match_index"] == state["last_index"]
+                       for m in state.get("members", []))
+
         bench.put(bench.victim, [10, 3000, 10, 10])
+        bench.wait(has_stored_all, "the victim has stored its entries")  # the others commit without its disk
 
 
 class Commits(Votes):
