@@ -81,6 +81,7 @@ class Database:
     def form_cluster(self) -> None:
         on_each(self.guests, lambda guest: guest.shell(
             f"sed -i -e 's/^id = .*/id = {guest.number}/' -e '/^\\[node]/a advertise = {guest.address}:7400' "
+            "-e '/^\\[node]/a open = yes' -e '/^\\[cluster]/a name = guests' "
             f"-e '/^\\[raft]/a {SLOW_RAFTD}' /etc/raftd/raftd.conf; systemctl restart raftd; sync"))
         self.voter.shell("raftctl bootstrap" + "".join(f"; raftctl --timeout 1m add-server {x.number} {x.address}:7400"
                                                        for x in self.pair))
