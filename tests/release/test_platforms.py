@@ -74,7 +74,8 @@ def test_the_unit_tests_pass_on_arm64(newer_qemu, tmp_path):
 
 
 def test_both_processors_agree_on_the_state(make_cluster, arm64):
-    cluster = make_cluster(3)
+    # Under qemu, raftd cannot ask the kernel for the user of a connection.
+    cluster = make_cluster(3, options={"node.open": "yes", "cluster.name": "mixed"})
     cluster[1].build = cluster[2].build = arm64
     cluster.formed()
     for node in cluster:

@@ -27,6 +27,14 @@ int __wrap_gethostname(char *name, size_t size)
     return 0;
 }
 
+/* With _FORTIFY_SOURCE, clang calls this one. */
+int __wrap___gethostname_chk(char *name, size_t size, size_t capacity);
+int __wrap___gethostname_chk(char *name, size_t size, size_t capacity)
+{
+    assert_true(size <= capacity);
+    return __wrap_gethostname(name, size);
+}
+
 static void assert_name(const char *text, const char *host, const char *expected)
 {
     host_name = host;

@@ -482,8 +482,10 @@ static void start_pair(struct process *p, struct process *other)
 {
     char members[128];
 
+    /* Under qemu, raftd cannot ask the kernel for the user of a connection. */
     (void)snprintf(members, sizeof members,
-                   "[cluster]\nmember = 1@127.0.0.1:%u\nmember = 2@127.0.0.1:%u\n",
+                   "[node]\nopen = yes\n[cluster]\nname = pair\n"
+                   "member = 1@127.0.0.1:%u\nmember = 2@127.0.0.1:%u\n",
                    (unsigned)p->port, (unsigned)other->port);
     other->node_id = 2;
     process_configure(p, members);
