@@ -56,8 +56,8 @@ class Service(threading.Thread):
 
 
 class HAProxy:
-    """The example of conf/, with the addresses of a test. `check` replaces the example's way to
-    check. `example` is its file, by default the installed one."""
+    """Runs HAProxy with the installed haproxy.cfg, or with the file `example`, on the addresses of a
+    test. `check` replaces the health check of that file."""
 
     def __init__(self, cluster, services, check=None, example=None):
         self.port = cluster.new_ports(1)[0]

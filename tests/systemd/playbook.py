@@ -278,6 +278,7 @@ def older_package(c: Controller) -> None:
 
 
 # ---- Inventories that do not fit. Each step needs only the first one ----
+# slow_stop comes before lock_typo and own_unit, because its inventory lacks the services that they leave running.
 
 def billing(c: Controller) -> None:
     c.versions = {"billing": "1"}
