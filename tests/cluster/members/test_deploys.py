@@ -121,7 +121,7 @@ def roll_back(web, order, sound):
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", ["exec", "sidecar"])
 @pytest.mark.parametrize("order", [
-    "012", "210", *(pytest.param(order, marks=pytest.mark.sweep) for order in ("021", "102", "120", "201"))])
+    "012", "210", *(pytest.param(order, marks=pytest.mark.soak) for order in ("021", "102", "120", "201"))])
 def test_a_bad_version_and_its_roll_back_in_each_order(nodes, service, kind, order):
     web, turns = service(nodes, kind=kind), [nodes[int(place)] for place in order]
     for node, status in zip(turns, (0, 0, 125)):

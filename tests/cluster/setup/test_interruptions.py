@@ -25,7 +25,7 @@ each_spelling = pytest.mark.parametrize("spell", SPELLINGS.values(), ids=SPELLIN
 def one_spelling_in_ci(usual):
     """CI runs the case with this spelling, and scripts/soak runs the others."""
     return pytest.mark.parametrize("spell", [
-        pytest.param(spell, id=name, marks=[] if name == usual else pytest.mark.sweep)
+        pytest.param(spell, id=name, marks=[] if name == usual else pytest.mark.soak)
         for name, spell in SPELLINGS.items()])
 
 
@@ -195,7 +195,7 @@ def test_remove_server(two, spell):
 
 
 @pytest.mark.slow
-@pytest.mark.sweep
+@pytest.mark.soak
 def test_remove_server_of_a_holder(two):
     def story():
         old = member(two)
@@ -240,7 +240,7 @@ def test_replace_server(two, spell):
 
 
 @pytest.mark.slow
-@pytest.mark.sweep
+@pytest.mark.soak
 def test_replace_server_of_a_holder(two):
     last = [member(two)]
 
@@ -258,7 +258,7 @@ def test_replace_server_of_a_holder(two):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("is_dead", [pytest.param(False, marks=pytest.mark.sweep), True])
+@pytest.mark.parametrize("is_dead", [pytest.param(False, marks=pytest.mark.soak), True])
 def test_replace_server_by_a_learner(two, is_dead):
     two[1].ok("raise-level", 2, timeout="30s")
     new = member(two, "--learner")
@@ -277,7 +277,7 @@ def test_replace_server_by_a_learner(two, is_dead):
 
 
 @pytest.mark.slow
-@pytest.mark.sweep
+@pytest.mark.soak
 def test_replace_server_of_a_learner(two):
     last = [member(two, "--learner")]
 
@@ -346,7 +346,7 @@ def test_invite_in_place_of_a_member(make_cluster, spell):
 
 
 @pytest.mark.slow
-@pytest.mark.sweep
+@pytest.mark.soak
 def test_invite_in_place_of_a_learner(make_cluster):
     """A repeat may find that the learner is removed, and that nothing is invited yet."""
     first = found(make_cluster(0))
