@@ -1,7 +1,7 @@
 # The version is that of raftd, so it is below 1.0.0.
 namespace: raftd
 name: cluster
-version: 0.10.0 # noqa: galaxy[version-incorrect]
+version: 0.11.0 # noqa: galaxy[version-incorrect]
 description: Sets up a cluster of raftd with TLS, and runs applications and locks on it
 readme: README.md
 authors: [The raftd authors]

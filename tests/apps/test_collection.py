@@ -1,4 +1,4 @@
-"""The collection for Ansible, without hosts. scripts/test-playbook runs its role."""
+"""The collection for Ansible, without hosts. tests/systemd/test_playbook.py runs its role."""
 import json
 import os
 import re
@@ -201,7 +201,7 @@ def test_all_members_list_the_same_services():
 
 
 @pytest.mark.parametrize(("version", "is_refused"), [
-    ("0.1.0", True), ("0.8.0", True), (PREVIOUS.name, False), (VERSION, False), ("0.100.0", False), (None, False)])
+    ("0.1.0", True), ("0.9.0", True), (PREVIOUS.name, False), (VERSION, False), ("0.100.0", False), (None, False)])
 def test_a_release_before_the_previous_one_is_an_objection(plan, version, is_refused):
     def with_member(answers):
         return {"status": {"leader": {}, "term": 1, "node": {"id": 1}, "role": "voter", "cluster": {"id": "a"},
@@ -225,7 +225,7 @@ def test_the_role_compares_versions_as_numbers(tmp_path):
 
 
 @pytest.mark.heavy
-@pytest.mark.parametrize(("version", "is_refused"), [("0.8.0", True), (PREVIOUS.name, False), (VERSION, False)])
+@pytest.mark.parametrize(("version", "is_refused"), [("0.9.0", True), (PREVIOUS.name, False), (VERSION, False)])
 def test_the_role_installs_no_release_before_the_previous_one(tmp_path, version, is_refused):
     (tmp_path / f"raftd-{version}-linux-amd64").mkdir()
     succeeds(tmp_path, "tar", "-czf", "raftd.tar.gz", f"raftd-{version}-linux-amd64")

@@ -96,7 +96,7 @@ def test_a_unit_that_cannot_be_copied_is_a_warning(tmp_path):
 
 
 @pytest.mark.parametrize(("running", "is_host_by_host"), [
-    ("0.1.0", False), ("0.8.0", False), ("0.8.10", False), (PREVIOUS.name, True), (VERSION, True), ("0.100.0", True),
+    ("0.1.0", False), ("0.9.0", False), ("0.9.10", False), (PREVIOUS.name, True), (VERSION, True), ("0.100.0", True),
     ("1.0.0", True), ("", True)])
 def test_the_packages_advise_a_host_by_host_upgrade_only_from_a_supported_release(running, is_host_by_host):
     """If raftd does not report its version, the advice names the condition."""
@@ -211,7 +211,7 @@ def test_the_http_server_of_libevent_is_not_used():
 
 
 def test_the_package_gives_the_commands_of_the_readme():
-    """scripts/test-systemd runs those."""
+    """tests/systemd runs those."""
     commands = re.findall(r"^    ((?:raftctl|systemctl) .*)", (ROOT / "debian/README.Debian").read_text(), re.M)
     assert commands[:3] == readme.block("raftctl init")
     assert commands[3:] == [readme.line("--now raftd-backup.timer", "docs/recovery.md"),

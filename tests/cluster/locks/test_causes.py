@@ -330,7 +330,7 @@ def test_the_reason_of_a_standby_has_a_public_form(node, start, option, public):
 
 
 def test_a_reason_without_a_public_form_is_private(node):
-    """The previous release sends none."""
+    """0.9.0 sends none."""
     as_contestant(node, "note-lock", "m", node.ok("add-lease", "--ttl", "10m")["lease"], note_flags=SERVICE,
                   value=OUTPUT)
     wait_until(lambda: OUTPUT in node.run("--json", "locks", text=True).stdout, 30, "root sees the reason")
@@ -382,14 +382,19 @@ def test_the_environment_sets_the_label_and_a_long_one_is_refused(make_cluster, 
 
 
 @pytest.mark.upgrade
-def test_the_previous_release_ignores_the_facts(make_cluster, start, old, tmp_path):
+def test_the_previous_release_shares_the_facts(make_cluster, start, old, tmp_path):
     cluster = make_cluster(3, options=CALM).formed()
     change_to(cluster[3], old)
     script = f"until test -e {tmp_path}/end; do sleep 0.05; done; exit 3"
     holding(start(cluster[1], "--label", "v1", command=("sh", "-c", script)))
     waiting(start(cluster[3], "--label", "v2"))
     (tmp_path / "end").touch()
-    wait_until(lambda: [change["cause"] for change in failures(cluster[3])] == ["died"], 30, "it has seen the failure")
-    assert wait_until(lambda: failures(cluster[2]), 10, "it has, too")[0]["failure"]["status"] == 3
+
+    def await_failure(node, what):
+        change, = wait_until(lambda: failures(node), 30, what)
+        assert (change["cause"], change["failure"]["status"]) == ("died", 3)
+
+    await_failure(cluster[3], "the previous release has seen the failure")
+    await_failure(cluster[2], "this version has seen the failure")
     change_to(cluster[2], old)
-    wait_until(lambda: [change["cause"] for change in failures(cluster[2])] == ["died"], 30, "it has read the file")
+    await_failure(cluster[2], "the previous release has read the file")

@@ -150,7 +150,7 @@ def test_the_installed_raftd_is_asked_while_the_previous_release_runs(make_clust
 
 @pytest.mark.upgrade
 def test_the_way_back_is_open(node, old):
-    """The installed raftctl is that of the previous release, whose `exec` has no --dry-run."""
+    """The installed raftctl is that of the previous release."""
     installed = old / RAFTCTL.relative_to(BUILD)
     with Exec(node, "sleep", "1d") as job:
         job.running()

@@ -367,18 +367,19 @@ def test_a_put_says_that_it_takes_a_lease(single):
 
 @pytest.mark.upgrade
 def test_this_raftctl_with_the_previous_raftd(make_cluster, old):
-    """That raftd reads only the current revision, and removes any holder."""
     cluster = make_cluster(1, api=True, options=CALM)
     use_build(cluster, old)
     node = cluster.formed()[1]
     move = fill_between_two_ends(node, True)
-    assert run_relayed(node, ["export"], lambda _: None).stdout.count(b"\t") == 1503
     done = run_relayed(node, ["export"], after_the_first_page(move))
-    assert done.returncode == 1 and b"raftctl backup" in done.stderr
+    assert done.returncode == 0 and done.stdout.count(b"\t") == 1503
+    assert [line for line in done.stdout.splitlines() if line.endswith(b"moves")] == [b"a\tmoves"]
     with Client(node.api) as client:
         lease = client.ok("/v1/locks/db?ttl=1h")["lease"]
     assert b"skipped 1 key" in node.run("del", "--prefix", "db/", program=RAFTCTL).stderr
-    assert b"raftd is older than raftctl" in node.run("remove-lease", lease, program=RAFTCTL).stderr
+    refused = node.run("remove-lease", lease, program=RAFTCTL)
+    assert refused.returncode != 0 and b"--force" in refused.stderr
+    assert node.ok("holder", "db")["lease"] == lease
 
 
 @pytest.mark.parametrize("before, after", [(0o644, 0o600), (0o640, 0o640)])

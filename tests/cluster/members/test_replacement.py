@@ -116,5 +116,6 @@ def test_under_a_leader_of_the_previous_release(make_cluster, old):
     asked.ok("transfer", 1, timeout="30s")
     asked.ok("add-server", cluster.add_node().address, "--learner", timeout="30s")
     assert asked.ok("replace-server", 4, cluster.add_node().address, timeout="30s")["role"] == "learner"
-    assert "as a learner: promote it" in asked.ctl("replace-server", 3, 5, timeout="30s").message
-    assert cluster.roles(asked) == {**VOTERS, 5: "learner"} and cluster.leader([cluster[1], asked]) is cluster[1]
+    assert asked.ok("replace-server", 3, 5, timeout="30s")["role"] == "voter"
+    assert cluster.roles(asked) == {1: "voter", 2: "voter", 5: "voter"}
+    assert cluster.leader([cluster[1], asked]) is cluster[1]

@@ -95,10 +95,10 @@ def test_the_thresholds_also_scale_for_members_of_the_previous_release(make_clus
     certs.use(cluster)
     use_build([cluster[2], cluster[3]], old)
     cluster.formed()
-    await_problem(cluster[3], "certificate_expires", "n2")
-    await_problem(cluster[1], "certificate_expires", "n3")
     cluster.linked()
-    wait_until(lambda: codes(cluster[1]) == ["certificate_expires"], 30, "only n3 needs a renewal")
+    for node in cluster:
+        await_problem(node, "certificate_expires", "n3")
+        wait_until(lambda node=node: codes(node) == ["certificate_expires"], 30, "only n3 needs a renewal")
 
 
 @pytest.mark.problem("authority_expires")

@@ -131,7 +131,7 @@ static void answer_buf(struct conn *c, const struct admin_request *r, struct buf
 
 static const char *const node_1 = "{\"id\":1,\"address\":\"10.0.0.1:7400\",\"uri\":\"amqp://1\"}";
 
-#define UNSUPPORTED "0.8.0"
+#define UNSUPPORTED "0.9.0"
 
 static const char *health(void)
 {

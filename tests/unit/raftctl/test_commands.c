@@ -21,8 +21,8 @@ static void version_and_help(void **state)
     struct run r;
 
     (void)state;
-    expect("--version", 0, "raftctl 0.10.0\n", NULL);
-    expect("status -V", 0, "raftctl 0.10.0\n", NULL);
+    expect("--version", 0, "raftctl 0.11.0\n", NULL);
+    expect("status -V", 0, "raftctl 0.11.0\n", NULL);
     ctl_run(&r, "--help");
     assert_int_equal(r.status, 0);
     assert_memory_equal(buf_str(&r.out), "Examples:\n  raftctl ", 20);
@@ -185,7 +185,7 @@ static void health(void **state)
 }
 
 #define TOO_OLD                                                                                    \
-    " runs raftd 0.8.0, but raftctl " RAFTD_VERSION " needs " RELEASE_PREVIOUS " or later. Stop "  \
+    " runs raftd 0.9.0, but raftctl " RAFTD_VERSION " needs " RELEASE_PREVIOUS " or later. Stop "  \
     "the services and raftd on all members, upgrade them, and start them again: see \"From an "    \
     "older release\" in upgrading.md\n"
 
@@ -204,7 +204,7 @@ static void an_unsupported_release_is_refused(void **state)
     expect("maintain --dry-run", 125, "", "this host" TOO_OLD);
     expect("health", 1, "invalid: this host" TOO_OLD, NULL);
     expect("health --plugin", 3, "RAFTD UNKNOWN - this host" TOO_OLD, NULL);
-    expect("version", 0, "raftctl " RAFTD_VERSION "\nraftd 0.8.0\n", NULL);
+    expect("version", 0, "raftctl " RAFTD_VERSION "\nraftd 0.9.0\n", NULL);
     expect("put k v", 0, NULL, NULL);
     fake_start("old-member");
     expect("status", 1, "", "n3" TOO_OLD);

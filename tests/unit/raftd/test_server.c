@@ -65,7 +65,7 @@ static void test_help_and_version(void **state)
     assert_memory_equal(process_log(p), "Examples:\n  raftd ", 18);
     expect_has(process_log(p), "--check-config");
     assert_int_equal(run(p, "--version", NULL, NULL, NULL), 0);
-    assert_string_equal(process_log(p), "raftd 0.10.0\n");
+    assert_string_equal(process_log(p), "raftd 0.11.0\n");
 }
 
 static void test_bad_command_lines(void **state)

@@ -53,14 +53,14 @@ static void a_refusal_names_both_versions(void **state)
     rig_done(&g);
 }
 
-/* 0.8.0 speaks the same protocol, and 0.10.0 would sort before 0.9.0 as text. */
+/* 0.9.0 speaks the same protocol, and 0.10.0 would sort before 0.9.0 as text. */
 static void a_member_before_the_previous_release_is_refused(void **state)
 {
     static const struct {
         const char *version;
         int code;
     } cases[] = {{RELEASE_PREVIOUS, 0}, {RAFTD_VERSION, 0},      {"0.100.0", 0},
-                 {"1.0.0", 0},          {"0.1.0", -RD_EINVALID}, {"0.8.0", -RD_EINVALID}};
+                 {"1.0.0", 0},          {"0.1.0", -RD_EINVALID}, {"0.9.0", -RD_EINVALID}};
     struct peer_hello hello;
     struct peer_refusal refusal;
     struct rig g;
@@ -75,7 +75,7 @@ static void a_member_before_the_previous_release_is_refused(void **state)
     }
     assert_string_equal(
         refusal.why,
-        "node 2 runs raftd 0.8.0, but raftd test on node 1 needs " RELEASE_PREVIOUS
+        "node 2 runs raftd 0.9.0, but raftd test on node 1 needs " RELEASE_PREVIOUS
         " or later: upgrade that node. If other members are as old, stop them all first (see "
         "upgrading.md)");
     rig_done(&g);

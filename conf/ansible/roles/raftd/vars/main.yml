@@ -1,5 +1,5 @@
 # The oldest release that the role installs, or upgrades from.
-raftd_previous_release: "0.9.0"
+raftd_previous_release: "0.10.0"
 
 # Each of these is computed when it is used. raftd_plan is what a host is to have, and raftd_host is what it has.
 raftd_names: "{{ groups[raftd_group] | zip(groups[raftd_group] | map('extract', hostvars, 'raftd_name') | map('default', '')) | raftd.cluster.member_names }}"
