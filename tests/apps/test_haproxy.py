@@ -5,6 +5,7 @@ from harness import wait_until
 from haproxy_rounds import HAProxy, run_rounds
 
 
+@pytest.mark.timed
 def test_connections_go_to_the_leader_only(make_cluster):
     print(run_rounds(make_cluster(3), step_downs=3, kills=2, tell=print).summary())
 

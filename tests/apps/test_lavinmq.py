@@ -30,6 +30,7 @@ def violations(scenarios, user="", options=None):
         return sum(threads.map(run, scenarios), [])
 
 
+@pytest.mark.timed
 def test_every_scenario():
     assert not violations(reversed(SCENARIOS))
 

@@ -161,6 +161,7 @@ def test_names_survive_the_loss_of_a_member(members, resolver):
 
 
 @pytest.mark.parametrize("resolver", RESOLVERS)
+@pytest.mark.timed
 def test_names_return_with_raftd(node, resolver):
     """Clients keep asking during the outage, which makes a resolver back off."""
     with resolving(node, resolver) as port:

@@ -11,6 +11,7 @@ from service_hosts import ADDRESS, FLOATING, cut_off_and_killed
 from service_rounds import BROKEN, EVENTS, RESTART, Rounds, StandbyRounds, why_unavailable
 
 
+@pytest.mark.timed
 def test_clients_follow_the_holder(make_cluster):
     if reason := why_unavailable():
         pytest.skip(reason)
@@ -30,6 +31,7 @@ def test_clients_follow_the_holder(make_cluster):
             rounds.until(lambda: None, "a violation")
 
 
+@pytest.mark.timed
 def test_clients_follow_on_a_switch_that_answers(make_cluster):
     if reason := why_unavailable():
         pytest.skip(reason)
@@ -39,6 +41,7 @@ def test_clients_follow_on_a_switch_that_answers(make_cluster):
         print(rounds.run([f"{RESTART} | healthy"]).summary())
 
 
+@pytest.mark.timed
 def test_clients_pass_a_broken_standby(make_cluster):
     if reason := why_unavailable():
         pytest.skip(reason)
@@ -53,6 +56,7 @@ def test_clients_pass_a_broken_standby(make_cluster):
                     rounds.until(lambda: None, "a violation")
 
 
+@pytest.mark.timed
 def test_a_silent_holder_is_reported_and_does_not_answer(make_cluster):
     if reason := why_unavailable():
         pytest.skip(reason)

@@ -8,6 +8,7 @@ import signal
 import subprocess
 import threading
 
+import pytest
 from harness import ROOT, wait_until
 
 PAGE = (ROOT / "docs/tutorial.md").read_text()
@@ -51,6 +52,7 @@ class Shell:
             os.killpg(self.process.pid, signal.SIGKILL)
 
 
+@pytest.mark.timed
 def test_the_tutorial(make_cluster):
     directory = str(make_cluster(0).dir)
     assert len(STEPS) == PAGE.count("```") // 2 + PAGE.count("Ctrl-C")

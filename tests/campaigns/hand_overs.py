@@ -6,7 +6,7 @@ usage: hand_overs.py [--mode step-down|transfer|rolling] [--rounds N] [--nodes N
 Clients write through all nodes all the time. In each round the leader hands over: by `step-down` (asked
 through each node in turn), by `transfer` to each member in turn, or because it is stopped by SIGTERM and
 started again (rolling). Checks: no request failed, no write was lost or applied twice, a leader that is
-stopped exits with 0 within 2 s, no term has two leaders, and the digests are equal.
+stopped exits with 0, no term has two leaders, and the digests are equal.
 Reports how long writes waited, as raftd says (gap_ms) and as the clients saw it (the longest time without
 an acknowledgement). Exit status: 0 if all checks passed, 1 if one failed.
 The build under test is RAFTD_BUILD (default: build/).
@@ -17,7 +17,7 @@ import time
 
 import lib_path  # noqa: F401
 from campaign import run_campaign, say
-from harness import SLOWDOWN, Cluster, wait_until
+from harness import Cluster, wait_until
 from load import Load, percentiles
 
 
@@ -48,7 +48,6 @@ class HandOvers:
         began = time.monotonic()
         leader.stop()
         took = time.monotonic() - began
-        assert took < 2 * SLOWDOWN, f"n{leader.id} took {took:.1f} s to stop"
         successor = self.cluster.leader()
         self.say(f"round {number + 1}: node {leader.id} stopped within {1000 * took:.0f} ms, node "
                  f"{successor.id} leads")

@@ -9,7 +9,7 @@ import threading
 import time
 
 import shipped
-from harness import BUILD, SLOWDOWN, WITH_PARENT
+from harness import BUILD, WITH_PARENT, patience
 
 EXAMPLES = shipped.example()
 
@@ -37,8 +37,8 @@ class Program:
 
     def close(self):
         self.process.terminate()
-        self.process.wait(20 * SLOWDOWN)
-        self.reader.join(20 * SLOWDOWN)
+        self.process.wait(patience(20))
+        self.reader.join(patience(20))
         self.process.stdout.close()
 
 

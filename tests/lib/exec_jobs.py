@@ -10,7 +10,7 @@ import uuid
 from typing import NamedTuple
 
 import harness
-from harness import SLOWDOWN, wait_until
+from harness import patience, wait_until
 from views import leader_of
 
 STUBBORN = ("sh", "-c", "trap '' TERM; sleep 1d & sleep 1d")
@@ -25,8 +25,7 @@ LOST, WAITED, FAILED, NOT_RUNNABLE, NOT_FOUND = 75, 124, 125, 126, 127
 def claims_expire(timeout_s=harness.ELECTION_TIMEOUT_S):
     """Wait until all earlier claims have expired. The answer to `status` is a claim, too, and is
     never released early. `timeout_s` is the election timeout of the cluster."""
-    end = time.monotonic() + timeout_s
-    wait_until(lambda: time.monotonic() > end, timeout_s + 5, "earlier claims have expired")
+    time.sleep(timeout_s)
 
 
 def family(pid: int) -> list[int]:
@@ -162,7 +161,7 @@ class Exec:
             now = time.monotonic()
             stalled += max(0, now - last - LOOK_S)
             last = now
-            if now - began > seconds * SLOWDOWN:
+            if now - began > patience(seconds):
                 raise AssertionError(f"of the command is left, after {now - began:.1f} s: {self.commands()}")
         stalled += max(0, time.monotonic() - last - LOOK_S)
         return time.monotonic() - began - stalled
@@ -179,7 +178,7 @@ class Exec:
 
     def wait(self, seconds=10):
         """Its exit status; negative: the signal that ended it."""
-        status = self.process.wait(seconds * SLOWDOWN)
+        status = self.process.wait(patience(seconds))
         self.node.cluster.check_text("raftctl exec", self.err_path.read_bytes())
         return status
 

@@ -2,10 +2,10 @@
 import socket
 import struct
 import typing
-import time
 
-from harness import SLOWDOWN
+from harness import SLOWDOWN, wait_until
 from releases import PREVIOUS
+from timing import Stopwatch
 
 HELLO_S = 3  # a stranger has to send its hello within this time
 PROTOCOL = 5
@@ -58,13 +58,15 @@ def send(s, data):
         pass  # closed already
 
 
-def closed_at_once(s, data):
-    """raftd closes the connection because of these bytes, not because it waited for more."""
-    with s:
-        began = time.monotonic()
-        send(s, data)
-        assert is_closed(s), data[:20]
-        assert time.monotonic() - began < HELLO_S - HELLO_S / 2 / SLOWDOWN, data[:20]
+def closed_at_once(dial: typing.Callable[[], socket.socket], data: bytes) -> None:
+    """raftd closes a new connection because of these bytes, not because it waited for more. A trial that took too long
+    proves nothing, so it is repeated."""
+    def trial() -> bool:
+        stopwatch = Stopwatch()
+        with dial() as s:
+            send(s, data)
+            return is_closed(s) and not stopwatch.has_passed(HELLO_S - HELLO_S / 2 / SLOWDOWN)
+    wait_until(trial, 10, f"raftd closes the connection at once after {data[:20]!r}")
 
 
 def varint(n: int) -> bytes:

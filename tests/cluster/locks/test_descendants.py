@@ -56,8 +56,8 @@ def test_a_move_ends_the_wait(node, start):
     assert job.wait() == LOST and not job.commands()
 
 
-def test_the_deadline_applies_to_the_wait(single):
-    with Exec(single[1], "sh", "-c", "sleep 1d &") as job:
+def test_the_deadline_applies_to_the_wait(node):
+    with Exec(node, "sh", "-c", "sleep 1d &") as job:
         job.said(NOTE)
         job.signal(signal.SIGSTOP)
         job.gone()

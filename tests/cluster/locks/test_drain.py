@@ -69,7 +69,7 @@ def test_without_a_quorum_it_needs_force(make_cluster):
     b.kill()
     wait_until(lambda: a.ctl("list", timeout="300ms").code, 30, "the leader's lease for reads has ended")
     assert a.ctl("drain", timeout="300ms").code in (4, 5) and not is_drained(a)
-    forced = a.ctl("drain", "--force", timeout=f"{2 * SLOWDOWN:g}s")  # the flag has to be durable in this time
+    forced = a.ctl("drain", "--force", timeout=AFTER_WRITES)  # the flag has to be durable in this time
     assert forced.code in (4, 5) and "is drained, but may still hold locks" in forced.message and is_drained(a)
     a.ok("undrain")
     assert not is_drained(a)
@@ -241,6 +241,7 @@ def test_other_clients_are_named_on_each_page(api_node):
 
 # ---- Jobs ----
 
+@pytest.mark.timed
 def test_a_running_job_ends_and_the_next_is_left_to_the_others(pair, tmp_path):
     a = pair[0]
     timeout = f"{500 * SLOWDOWN:.0f}ms"  # each request of drain has to be answered in this time, too

@@ -10,7 +10,8 @@ import time
 import pytest
 from exec_jobs import (FAILED, LOST, NOT_FOUND, NOT_RUNNABLE, STUBBORN, WAITED, Exec, Scanner, comm, give_up, run,
                        told_of)
-from harness import CALM, SLOWDOWN, process_state, wait_until
+from harness import CALM, SLOWDOWN, patience, process_state, wait_until
+from timing import Stopwatch, require_timed
 
 T_S = 3  # raft.election_timeout: the load of the machine does not end a lease early
 CLAIM_S = 0.8 * T_S  # a claim ends at most this long after its last renewal
@@ -43,6 +44,7 @@ def lasting(make_cluster):
 
 
 def gone_in(job, seconds):
+    require_timed()
     took = job.gone()
     print(f"gone after {1000 * took:.0f} ms")
     assert took < seconds + SLACK_S, f"its processes lived for {took:.3f} s"
@@ -101,7 +103,7 @@ def test_the_command_gets_its_arguments_unchanged(single):
 
 def test_input_and_output_pass_through(single):
     with Exec(single[1], "cat", stdin=subprocess.PIPE, stdout=subprocess.PIPE) as job:
-        out, _ = job.process.communicate(b"x" * (1 << 20), timeout=20 * SLOWDOWN)
+        out, _ = job.process.communicate(b"x" * (1 << 20), timeout=patience(20))
         assert out == b"x" * (1 << 20) and job.wait() == 0
 
 
@@ -144,9 +146,9 @@ def test_only_the_leader_runs_it(trio):
 
 def test_waits_until_the_timeout(trio):
     follower = trio.others(trio.leader())[0]
-    began = time.monotonic()
+    stopwatch = Stopwatch()
     status, out, err = give_up(follower, 300)
-    assert status == WAITED and not out and time.monotonic() - began >= 0.3
+    assert status == WAITED and not out and stopwatch.has_passed(0.3)
     assert re.search(r"does not lead after \S+: this node is follower in term \d+, n\d leads", err)
     status, out, err = give_up(follower, 100, "--json", "-q")
     assert status == WAITED and '"code":"timeout"' in out and not err
@@ -220,13 +222,9 @@ def test_a_hand_over(trio):
     jobs = start_on_all(leader)
     try:
         before = jobs[leader.id].running(3)
-        began = time.monotonic()
         done = trio[1].ok("step-down")
         jobs[leader.id].gone()
-        ended = time.monotonic()
         after = jobs[done["to"]].running(3)
-        print(f"step-down to the old one's end {1000 * (ended - began):.0f} ms, from there to the new one's "
-              f"start {1000 * (time.monotonic() - ended):.0f} ms")
         assert after[0].fence > before[0].fence
         assert jobs[leader.id].wait() == LOST
         assert re.search(rf"raftctl: exec: leadership with fence {before[0].fence} is moved on request: .*\. "
@@ -246,6 +244,7 @@ def test_the_command_can_stop_cleanly(trio):
         assert job.wait() == LOST and job.out == "ready\nbye\n"
 
 
+@pytest.mark.timed
 def test_the_grace_is_short_where_the_lease_allows_more(make_cluster):
     cluster = make_cluster(3, options={"raft.election_timeout": "10s"}).formed()
     leader = cluster.leader()
@@ -257,6 +256,7 @@ def test_the_grace_is_short_where_the_lease_allows_more(make_cluster):
 
 
 @EACH
+@pytest.mark.timed
 def test_raftd_is_killed(trio, command, count):
     leader = trio.leader()
     with Exec(leader, *command) as job:
@@ -267,6 +267,7 @@ def test_raftd_is_killed(trio, command, count):
 
 
 @EACH
+@pytest.mark.timed
 def test_raftd_is_silent(trio, command, count):
     leader = trio.leader()
     with Exec(leader, *command) as job:
@@ -284,6 +285,7 @@ def test_raftd_is_stopped(trio):
         assert job.wait() == LOST
 
 
+@pytest.mark.timed
 def test_the_others_are_silent(trio):
     leader = trio.leader()
     with Exec(leader, *STUBBORN) as job:
@@ -305,6 +307,7 @@ def test_raftctl_is_killed(lasting, command, count):
 
 
 @EACH
+@pytest.mark.timed
 def test_raftctl_is_stopped(trio, command, count):
     with Exec(trio.leader(), *command) as job:
         job.running(count)
@@ -324,6 +327,7 @@ def test_the_guardian_is_killed(lasting, command, count):
 
 
 @EACH
+@pytest.mark.timed
 def test_the_guardian_is_stopped(trio, command, count):
     """raftctl ends the command then."""
     leader = trio.leader()

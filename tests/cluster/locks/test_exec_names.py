@@ -26,10 +26,10 @@ def duplicate(job):
 
 
 @pytest.mark.parametrize("end", [pytest.param(signal.SIGTERM, marks=pytest.mark.smoke), signal.SIGKILL, signal.SIGSTOP])
-def test_the_second_exec_waits_for_the_first(single, named, end):
-    first = named(single[1])
+def test_the_second_exec_waits_for_the_first(node, named, end):
+    first = named(node)
     first.running()
-    second = duplicate(named(single[1]))
+    second = duplicate(named(node))
     assert f"(pid {first.pid})" in second.err
     first.signal(end)
     second.running(seconds=30)

@@ -4,6 +4,7 @@ import pytest
 
 
 @pytest.mark.smoke
+@pytest.mark.timed
 def test_exec_rounds(make_cluster):
     run = exec_rounds.run_rounds(make_cluster(3), 8, seed=1, say=print)
     print(run.summary())

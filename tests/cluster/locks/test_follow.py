@@ -6,7 +6,7 @@ import signal
 import subprocess
 
 import pytest
-from harness import CALM, SLOWDOWN, wait_until
+from harness import CALM, patience, wait_until
 
 NAMES = ["EVENT", "STATE", "IS_LEADER", "LEADER_ID", "LEADER_ADDRESS", "LEADER_URI", "TERM", "FENCE"]
 # Appends its environment and input to `runs`, as one line in one write. The commands {before} run
@@ -64,7 +64,7 @@ class Follow:
 
     def end(self, number=signal.SIGTERM, seconds=10):
         self.process.send_signal(number)
-        status = self.process.wait(seconds * SLOWDOWN)
+        status = self.process.wait(patience(seconds))
         self.node.cluster.check_text("raftctl follow", self.stderr.read_bytes())
         return status
 
@@ -145,7 +145,7 @@ def test_newest_state_wins(brisk, follow):
 
 def test_hook_that_takes_too_long(single, follow):
     one = follow(single[1], "--hook-timeout", "200ms")
-    one.hook(before="[ -e good ] || exec sleep 60")
+    one.hook(before="[ -e good ] || exec sleep 1d")
     one.start()
     wait_until(lambda: "took too long, ended after " in one.said(), 10, "the hook is ended")
     assert "hook (leader, term 2)" in one.said() and "signal 15 (TERM); again in 1.0s" in one.said()
@@ -205,7 +205,7 @@ def test_a_path_that_is_not_a_hook(single, follow):
         if mode:
             one.hook(mode=mode)
         one.start()
-        assert one.process.wait(10 * SLOWDOWN) == 2
+        assert one.process.wait(patience(10)) == 2
         assert words in one.said() and "Usage: raftctl follow --hook" in one.said()
 
 
@@ -267,13 +267,14 @@ def test_signal_waits_for_the_hook(single, follow):
     with pytest.raises(subprocess.TimeoutExpired):
         one.process.wait(0.3)
     (one.dir / "go").touch()
-    assert one.process.wait(10 * SLOWDOWN) == 0 and (one.dir / "done").exists()
+    assert one.process.wait(patience(10)) == 0 and (one.dir / "done").exists()
     assert one.said() == ""
 
 
+@pytest.mark.timed
 def test_second_signal_ends_the_hook(single, follow):
     one = follow(single[1])
-    one.hook(before="echo $$ > pid; touch begun; exec sleep 60")
+    one.hook(before="echo $$ > pid; touch begun; exec sleep 1d")
     one.start()
     wait_until((one.dir / "begun").exists, 10, "the hook runs")
     one.process.send_signal(signal.SIGTERM)
@@ -308,4 +309,4 @@ def test_a_socket_path_that_is_too_long(single, follow):
     one = follow(single[1], "-s", "/tmp/" + "x" * 200)
     one.hook()
     one.start()
-    assert one.process.wait(10 * SLOWDOWN) == 2 and "the socket path has 205 bytes" in one.said()
+    assert one.process.wait(patience(10)) == 2 and "the socket path has 205 bytes" in one.said()

@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 from exec_jobs import LOST, Exec
-from harness import SLOWDOWN, as_nobody, wait_until
+from harness import as_nobody, patience, wait_until
 from lock_jobs import LONG, finish, holding
 from log_reader import Reader
 
@@ -52,20 +52,20 @@ def test_exec_starts_its_program_and_exits_after_a_loss(make_cluster, full, opti
 
 
 @pytest.mark.skipif(not as_nobody() or os.geteuid() != 0, reason="needs root")
-def test_the_pipe_of_another_user(single):
+def test_the_pipe_of_another_user(node):
     """raftctl cannot open it again. Its first line is the warning about the check."""
     reader = Reader("pipe")
     reader.fill()
-    with Exec(single[1], "sh", "-c", "exit 3", options=("--check", "true || no-such-tool"), prefix=as_nobody(),
+    with Exec(node, "sh", "-c", "exit 3", options=("--check", "true || no-such-tool"), prefix=as_nobody(),
               stderr=reader.write_fd) as job:
         assert job.wait() == 3
     reader.close()
 
 
-def test_the_last_message_waits_for_a_slow_reader(single, full):
-    with Exec(single[1], "sleep", "1d", stderr=full.write_fd) as job:
+def test_the_last_message_waits_for_a_slow_reader(node, full):
+    with Exec(node, "sleep", "1d", stderr=full.write_fd) as job:
         job.running()
-        single[1].kill()
+        node.kill()
         job.gone()
         wait_until(lambda: "is lost" in full.read(), 10, "the message comes")
         assert job.wait() == LOST
@@ -89,7 +89,7 @@ def test_once_ends_after_a_warning(single, full):
     def status(every):
         command = single[1].command("once", "job", "--every", every, as_json=False)
         return subprocess.run([*command, "--", "true"], stderr=full.write_fd, check=False,
-                              timeout=10 * SLOWDOWN).returncode
+                              timeout=patience(10)).returncode
 
     assert (status("24h"), status("month")) == (0, 0)
 

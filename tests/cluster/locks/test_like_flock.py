@@ -8,7 +8,7 @@ import uuid
 
 import pytest
 from exec_jobs import FAILED, LOST, MARK, WAITED, Scanner, comm
-from harness import RAFTCTL, SLOWDOWN, Cluster, process_state, wait_until
+from harness import RAFTCTL, SLOWDOWN, Cluster, patience, process_state, wait_until
 from terminal import Terminal
 
 PROGRAMS = {
@@ -75,7 +75,7 @@ SHELLS = {"bash": ["bash", "--norc", "--noediting", "-i"], "dash": ["dash", "-i"
 
 @pytest.fixture(name="node", scope="module")
 def _node():
-    cluster = Cluster(1, name="like-flock", options={"raft.election_timeout": "10s"})
+    cluster = Cluster(1, name="like-flock", options={"raft.election_timeout": "30s"})  # so a TTL is 2 minutes
     try:
         yield cluster.formed()[1]
     finally:
@@ -102,7 +102,7 @@ class Place:
 
     def run(self, script, tool="lock"):
         done = subprocess.run(["sh", "-c", script], stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                              start_new_session=True, timeout=20 * SLOWDOWN, check=False, **self.popen(tool))
+                              start_new_session=True, timeout=patience(20), check=False, **self.popen(tool))
         return done.returncode, done.stdout, done.stderr
 
     def terminal(self, *command, tool="lock"):
@@ -186,6 +186,7 @@ def test_each_signal_arrives_once(place):
             assert terminal.shows(r"SIG\w+\s")[0].strip() == "SIGWINCH"
 
 
+@pytest.mark.timed
 def test_a_stopped_job_keeps_the_lock_unless_all_of_it_is_stopped(hasty):
     with hasty.terminal(*SHELLS["bash"]) as terminal:
         talk(terminal, f"raftctl lock $M --ttl {2 * SLOWDOWN:g}s -- ./scattered\n", "ready", "\x1a", "Stopped")

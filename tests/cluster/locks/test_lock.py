@@ -198,7 +198,7 @@ def test_other_keys_and_nested_names_do_not_count(node, start):
 def test_an_evicted_holder_is_killed_without_its_grace_time(node, start, eviction):
     first, second = holding(start(node, command=STUBBORN), 3), waiting(start(node))
     node.ok(*eviction.format(node.ok("holder", "m")["lease"]).split(), "--force")
-    print(f"gone after {1000 * first.gone():.0f} ms")
+    first.gone()
     assert first.wait() == LOST and "was removed" in first.err and "sh was killed" in first.err
     assert holding(second).fence > first.fence
 
@@ -391,6 +391,7 @@ def test_all_clients_notice_changes_after_an_isolation(make_cluster, start, requ
 
 
 @pytest.mark.slow
+@pytest.mark.timed
 def test_lock_rounds(make_cluster):
     """scripts/soak runs more."""
     print(lock_rounds.Rounds(make_cluster(3), seed=1).run(6).summary())

@@ -74,6 +74,7 @@ def test_raftd_waits_for_the_kernel_after_a_kill_of_all(group, lan):
     assert lan.stays(V4) == [lan.a, lan.b]
 
 
+@pytest.mark.timed
 def test_a_frozen_holder_loses_it_in_time_and_for_good(group, lan):
     """With a slowdown, raftd raises the TTL, and the address has more time to end."""
     first, second = lan.pair(V6, *SHORT, prefix=group.command())
@@ -243,8 +244,7 @@ def test_a_standby_leaves_the_line_when_its_host_gets_the_address(lan):
 @pytest.mark.slow
 def test_a_standby_probes_however_long_it_has_waited(lan):
     first, second = lan.pair(V4)
-    began = time.monotonic()
-    wait_until(lambda: time.monotonic() > began + 6, 30, "the standby has waited")
+    time.sleep(6)
     first.signal(signal.SIGSTOP)  # it does not learn of the loss, and the kernel keeps its address for 2 s
     lan.node.ok("remove-lease", "--force", lan.node.ok("holder", "m")["lease"])
     holding(second)

@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 from exec_jobs import FAILED
-from harness import DEFAULT_TIMING, SLOWDOWN, enter_network, new_network, wait_until
+from harness import CALM, DEFAULT_TIMING, SLOWDOWN, enter_network, new_network, wait_until
 from lan import AnsweringSwitch, ip
 from sites import ADDRESS, V4, V6, stays_true
 
@@ -149,6 +149,7 @@ def add_interface(site, number, then=":"):
 
 @pytest.mark.no_sanitizer("raftctl has to renew a TTL of 2 s")
 @pytest.mark.parametrize("single", [DEFAULT_TIMING], ids=["2s"], indirect=True)
+@pytest.mark.timed
 def test_an_unrelated_qdisc_stops_nothing_and_its_interface_falls_silent(site):
     def answers():
         client.sendto(b"?", (V4, 7))
@@ -177,6 +178,7 @@ def test_an_unrelated_qdisc_stops_nothing_and_its_interface_falls_silent(site):
 
 @pytest.mark.parametrize("trouble", ["ip address add 10.0.0.7/24 dev new",
                                      "tc filter add dev new ingress prio 1 u32 match u32 0 0"])
+@pytest.mark.parametrize("single", [CALM], ids=["a raised TTL"], indirect=True)
 def test_a_standby_and_a_dry_run_find_an_unsafe_qdisc(site, trouble):
     holder(site, 1, V4, *SHORT)
     job = standby(site, 2, f"{V4}%eth2", *SHORT)
@@ -191,6 +193,7 @@ def test_a_standby_and_a_dry_run_find_an_unsafe_qdisc(site, trouble):
 # ---- Changes under a holder ----
 
 @pytest.mark.parametrize("address", [V4, V6])
+@pytest.mark.timed
 def test_a_new_mac_is_announced_as_a_move_is(site, address):
     """The pauses between announcements double. So a second one within a few puts shows that they have restarted."""
     def puts():
@@ -226,7 +229,7 @@ def test_a_repair_is_logged_and_notify_adds_its_routes_again(site, addresses):
 
 # ---- Spellings and numbers ----
 
-@pytest.mark.parametrize("options", [(), SHORT])
+@pytest.mark.parametrize("options", [(), pytest.param(SHORT, marks=pytest.mark.timed)])
 def test_a_link_local_address_on_two_interfaces(site, options):
     for number in (1, 2):
         site.hosts[number].add_second_interface()
@@ -258,7 +261,7 @@ def test_labels(site):
         assert job.wait() == FAILED and says in job.err
 
 
-@pytest.mark.parametrize("options", [(), SHORT])
+@pytest.mark.parametrize("options", [(), pytest.param(SHORT, marks=pytest.mark.timed)])
 def test_64_addresses_move_together(site, options):
     site.events.setsockopt(socket.SOL_SOCKET, 33, 1 << 25)  # SO_RCVBUFFORCE
     file = site.file(1, *(f"address = {address}" for address in MANY), "check = true", "ready = true")

@@ -84,8 +84,8 @@ def test_the_timer_spares_a_guardian_that_works(node, start, tmp_path):
     """Renewals delay the timer, and the end of the program cancels it."""
     holder = holding(start(node, *TTL, command=("sh", "-c", until_file(tmp_path / "end")),
                            prefix=limited(64 * KB, 64 * KB)))
-    guardian, first_end = holder.guardian, time.monotonic() + TTL_S
-    wait_until(lambda: time.monotonic() > first_end, 30, "the first lease would have ended")
+    guardian = holder.guardian
+    time.sleep(TTL_S)  # the first lease would have ended
     stop(holder)
     (tmp_path / "end").touch()
     wait_until(lambda: not leases(node), 30, "the lease has ended")

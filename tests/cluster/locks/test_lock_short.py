@@ -14,6 +14,7 @@ from harness import CALM, DEFAULT_TIMING, wait_until
 from lan import ip
 from lock_jobs import holding, leases, waiting
 from needs import needs_program
+from timing import Stopwatch
 from views import metrics
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="a BPF filter needs root")
@@ -48,9 +49,9 @@ def answers(address, patience):
 
 
 def last_answer(node, address, since):
-    """A time at which the filter had not begun yet, as late as the test can see it."""
+    """A stopwatch from a time at which the filter had not begun yet, as late as the test can see it."""
     while True:
-        asked_at = time.monotonic()
+        asked_at = Stopwatch()
         if not answers(address, 0.2) or not node.ok("leases")["leases"]:
             return since
         since = asked_at
@@ -63,16 +64,16 @@ def signs_of_life(group, lan, address, fault):
     The test keeps the address on the host, as a kernel does that is late."""
     prefix = f"{address}/{24 if address == V4 else 64} dev eth1"
     holding(lan.lock(lan.a, address, *SHORT, prefix=group.command()))
-    asked_at = time.monotonic()
+    asked_at = Stopwatch()
     wait_until(lambda: answers(address, 0.2), 30, "the holder answers")
     group.kill() if fault == "kill" else group.freeze()
     lan.a.ip(f"address replace {prefix} valid_lft 60 preferred_lft 0" + (" nodad" if address == V6 else ""))
-    silent_until = last_answer(lan.node, address, since=asked_at) + SILENCE_S
+    silence = last_answer(lan.node, address, since=asked_at)
     wait_until(lambda: not lan.node.ok("leases")["leases"], 30, "the lease has ended")
     signs = ["a packet"] * answers(address, 0.1)
     ip(f"neighbour flush to {address} dev lan")
     signs += ["its MAC address"] * (answers(address, 0.1) or "lladdr" in ip(f"neighbour show {address}"))
-    is_late = time.monotonic() > silent_until
+    is_late = silence.has_passed(SILENCE_S)
     wait_until(lambda: answers(address, 0.2), 30, "the forgotten filter does nothing")
     group.kill()
     group.wait_for("populated 0")
@@ -85,6 +86,7 @@ def signs_of_life(group, lan, address, fault):
 @pytest.mark.parametrize("lan", [DEFAULT_TIMING], ids=["2s"], indirect=True)
 @pytest.mark.parametrize("address", [V4, V6])
 @pytest.mark.parametrize("fault", ["kill", "freeze"])
+@pytest.mark.timed
 def test_the_kernel_silences_the_address_of_a_holder_without_processes(group, lan, address, fault):
     """The host has a second interface. Only silence passes: a trial that was too late proves nothing."""
     ip(f"link add port9 up master lan type veth peer name second netns {lan.a.holder.pid}")
@@ -159,6 +161,7 @@ def test_it_needs_cap_bpf_which_the_program_does_not_inherit(lan):
     assert int(run(lan.b, "+net_admin,+net_raw,+bpf").out.split()[1], 16) == 0
 
 
+@pytest.mark.timed
 def test_a_raised_ttl_gets_a_note_and_a_late_renewal_shows_in_the_metric(make_cluster):
     def slower_than(seconds):
         now = metrics(node)

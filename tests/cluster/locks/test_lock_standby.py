@@ -1,6 +1,5 @@
 """Which host gets a lock: --check on standbys, --ready, --prefer, and the pause after a failure."""
 import signal
-import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -9,6 +8,7 @@ from harness import CALM, SLOWDOWN, wait_until
 from lock_jobs import until_file
 from maintenance import Command
 from sites import ADDRESS, LAST_RESORT, PORT, QUICK, V4, Site, checked, refusal, stays_true
+from timing import Stopwatch
 
 
 @pytest.fixture(name="members")
@@ -19,9 +19,9 @@ def _members(make_cluster):
 
 # ---- --check ----
 
-@pytest.mark.parametrize("event", ["step-down", "kill", "ttl"])
+@pytest.mark.parametrize("event", ["step-down", "kill", pytest.param("ttl", marks=pytest.mark.timed)])
 def test_a_broken_standby_is_passed(site, event):
-    first = checked(site, 1, "--ttl", "3s")
+    first = checked(site, 1, "--ttl", "3s" if event == "ttl" else "1h")
     checked(site, 2)
     checked(site, 3)
     assert site.line() == [1, 2, 3]
@@ -96,6 +96,7 @@ OF_A_HOLDER = {  # checks that can pass only on the holder, and a time in s in w
 
 
 @pytest.mark.parametrize("check", OF_A_HOLDER)
+@pytest.mark.timed
 def test_a_check_that_needs_a_holder(site, check):
     script, seconds = OF_A_HOLDER[check]
 
@@ -336,13 +337,13 @@ def test_a_preferred_host_gets_the_lock_after_30_s(members):
     members.enter(1, *ADDRESS, "--prefer", "n3")
     members.enter(2, *ADDRESS, "--prefer", "n3")
     fence = members.node.ok("holder", "own")["fence"]
-    began = time.monotonic()
+    stopwatch = Stopwatch()
     third = members.enter(3, *ADDRESS, "--prefer", "3")
     wait_until(lambda: "n3 is preferred: it takes over after 30 s" in members.node.run("locks", text=True).stderr, 20,
                "locks names the preferred host")
     members.until_on(3, seconds=60)
     assert not any("preferred" in row for row in members.node.ok("locks")["locks"])
-    assert time.monotonic() - began >= 30 and "this member is preferred, so it asks for the lock" in third.err
+    assert stopwatch.has_passed(30) and "this member is preferred, so it asks for the lock" in third.err
     assert "does not move" not in third.err
     stays_true(lambda: members.node.ok("holder", "own")["fence"] == fence, 0.3, "the other lock has not moved")
     assert members.stays() == [1, 3]

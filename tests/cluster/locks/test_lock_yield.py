@@ -17,6 +17,7 @@ def slow_to_stop(go):
     return "sh", "-c", on_sigterm(f"echo stopping >&2; read x < {go}; exit")
 
 
+@pytest.mark.timed
 def test_the_grace_may_be_longer_than_the_ttl(make_cluster, start, tmp_path):
     node = make_cluster(1).formed()[1]
     first = holding(start(node, *SHORT, command=slow_to_stop(tmp_path / "go")), 2)
@@ -24,14 +25,14 @@ def test_the_grace_may_be_longer_than_the_ttl(make_cluster, start, tmp_path):
     second = waiting(start(node))
     node.ok("step-down", "--lock", "m", "--no-wait")
     first.said("stopping")
-    end = time.monotonic() + ttl_s * 1.1
-    wait_until(lambda: time.monotonic() > end or not first.commands(), ttl_s + 10, "a TTL has passed")
+    time.sleep(ttl_s * 1.1)
     assert first.commands() and not second.commands()
     (tmp_path / "go").write_text("\n")
     assert first.wait() == LOST and "is moved on request" in first.err and "sh was stopped" in first.err
     holding(second)
 
 
+@pytest.mark.timed
 def test_without_renewals_the_grace_ends_before_the_lease(make_cluster, start, tmp_path):
     node = make_cluster(1).formed()[1]
     first = holding(start(node, *SHORT, command=slow_to_stop(tmp_path / "go")), 2)

@@ -272,10 +272,10 @@ def test_stop_services_goes_without_a_standby_but_keeps_the_standing_checks(trio
     with contextlib.closing(Unit(node, "billing")) as billing:
         billing.runs()
         check = add_check(node, "echo not in sync; exit 1")
-        maintain(node, "--stop-services", "--wait-timeout", "1s", "--", "true").ends(124, "not in sync")
+        maintain(node, "--stop-services", "--wait-timeout", "0", "--", "true").ends(124, "not in sync")
         check.unlink()
         node.ok("pause", "db")
-        maintain(node, "--stop-services", "--wait-timeout", "1s", "--", "true").ends(124, "paused")
+        maintain(node, "--stop-services", "--wait-timeout", "0", "--", "true").ends(124, "paused")
         node.ok("resume", "db")
         maintain(node, "--stop-services", "--dry-run").ends(0, "would warn: db: ")
         command = maintain(node, "--stop-services", "--", "true").ends(0, "this member is back")

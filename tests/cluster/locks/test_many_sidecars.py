@@ -88,7 +88,7 @@ def alone(node):
 
 
 def small_node(make_cluster):
-    return alone(make_cluster(1, options={"admin.max_sidecars": str(LIMIT)}).formed()[1])
+    return alone(make_cluster(1, options={**CALM, "admin.max_sidecars": str(LIMIT)}).formed()[1])
 
 
 def node_with_descriptors(make_cluster, soft_and_hard, api=False):

@@ -1,4 +1,4 @@
-"""raftctl pause and resume, with commands. tests/systemd/pauses.py has the units."""
+"""raftctl pause and resume, with commands. tests/systemd/test_pauses.py has the units."""
 import json
 import signal
 import subprocess
@@ -214,6 +214,7 @@ def test_it_outlasts_its_member(trio, start):
     assert trio[2].ok("resume", "m")["member"] == 2
 
 
+@pytest.mark.timed
 def test_without_a_quorum_the_holder_stops_and_resume_fails(make_cluster, start):
     a, b = make_cluster(2).formed()
     holder = holding(start(a, "--ttl", "3s"))

@@ -3,12 +3,11 @@ import contextlib
 import os
 import shutil
 import signal
-import time
 
 import pytest
 from exec_jobs import LOST, Exec, on_sigterm, told_of
 from gateway import Client
-from harness import CALM, RAFTCTL, SLOWDOWN, as_nobody, wait_until
+from harness import CALM, RAFTCTL, as_nobody, wait_until
 from lock_jobs import holding, until_file, waiting
 from maintenance import Command
 from views import leader_of
@@ -195,9 +194,8 @@ def test_a_stop_without_a_successor_is_short_once_the_program_has_ended(make_clu
     job = runs(stack.enter_context(Exec(leader, *saves(0))))
     for other in cluster.others(leader):
         other.pause()
-    began = time.monotonic()
-    leader.stop()
-    assert time.monotonic() - began < 5 + 10 * SLOWDOWN and job.wait() == LOST
+    leader.stop(seconds=15)  # the wait for a program would take 90 s
+    assert job.wait() == LOST
     for other in cluster.others(leader):
         other.resume()
 

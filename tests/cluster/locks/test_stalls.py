@@ -47,6 +47,7 @@ def test_a_stall_is_not_blamed_on_raftd(node, how):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("with_raftctl", [False, True], ids=["raftd", "host"])
+@pytest.mark.timed
 def test_a_stall_of_half_an_election_timeout_stops_nothing(make_cluster, with_raftctl):
     cluster = make_cluster(3, options={"raft.election_timeout": "8s", "raft.heartbeat_interval": "2600ms"}).formed()
     leader = cluster.leader()
@@ -80,6 +81,7 @@ def test_the_quota_of_a_container(node, text, has_quota):
 @needs_priority
 @pytest.mark.slow
 @pytest.mark.no_sanitizer("raftctl has to be as fast as it is for users")
+@pytest.mark.timed
 def test_busy_workers_under_a_quota(make_cluster, half_a_core):
     """With the default election timeout, and the settings of leader-app.service. Other tests can stall
     raftctl, too, so it has three trials. Without those settings, each one has several kills."""

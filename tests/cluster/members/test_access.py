@@ -4,7 +4,6 @@ import os
 import shutil
 import socket
 import struct
-import time
 
 import harness
 import pytest
@@ -12,6 +11,7 @@ from admin_socket import frame
 from cost import MEMORY_FACTOR, shorten_quarantine
 from harness import SLOWDOWN, as_nobody, wait_until
 from peer import is_closed
+from timing import Stopwatch
 
 CONNECTIONS_MAX = 256
 LINES_PER_S = 20  # of refused commands
@@ -75,12 +75,11 @@ def test_batch_of_another_user_continues_after_a_refusal(single, other_user):
 
 def test_refusals_do_not_flood_the_log(single, other_user):
     node = single[1]
-    mark, began = node.log_mark(), time.monotonic()
+    mark, stopwatch = node.log_mark(), Stopwatch()
     answers = other_user("batch", stdin=b"put k v\n" * 5000, many=True)
-    seconds = time.monotonic() - began
     assert len(answers) == 5000
     assert {a["error"]["code"] for a in answers} == {"permission_denied"}
-    assert node.logged_since(mark).count("refused a command") <= LINES_PER_S * (seconds + 2)
+    assert stopwatch.has_passed(node.logged_since(mark).count("refused a command") / LINES_PER_S - 2)
 
 
 def test_a_socket_that_other_users_cannot_open(make_cluster):

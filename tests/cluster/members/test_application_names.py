@@ -11,7 +11,7 @@ import sys
 import pytest
 from admin_socket import ERRORS, AdminSocket
 from exec_jobs import Exec, on_sigterm
-from harness import RAFTD, wait_until
+from harness import CALM, RAFTD, wait_until
 from views import leader_of
 
 STREAM = "/v1/watch?application"
@@ -22,11 +22,6 @@ BAD_NAMES = ["", "a,b", "a/b", "n" * 256]
 def _stack(make_cluster):
     with contextlib.ExitStack() as stack:
         yield stack
-
-
-@pytest.fixture(name="node")
-def _node(make_cluster):
-    return make_cluster(1).formed()[1]
 
 
 def named(stack, node, name, *command, **rest):
@@ -85,7 +80,7 @@ def test_exec_says_that_a_job_needs_no_name(node, stack):
 
 
 def test_an_outranked_exec_is_told_to_list_its_name(make_cluster, stack):
-    cluster = make_cluster(2, options={"cluster.applications": "billing"}).formed()
+    cluster = make_cluster(2, options={**CALM, "cluster.applications": "billing"}).formed()
     leader = leader_of(cluster)
     for node in leader, *cluster.others(leader):
         named(stack, node, "billing")
@@ -113,7 +108,7 @@ def test_a_name_above_the_limit_waits_for_room(node, stack):
 # ---- The setting ----
 
 def test_only_the_names_of_the_setting_count(make_cluster, stack):
-    node = make_cluster(1, options={"cluster.applications": "billing, mail"}).formed()[1]
+    node = make_cluster(1, options={**CALM, "cluster.applications": "billing, mail"}).formed()[1]
     billing, other = named(stack, node, "billing"), named(stack, node, "other")
     bare = stack.enter_context(Exec(node, "sleep", "1d"))
     assert not any(announce(stack, node, query) for query in ("", "&name=mail", "&name=another"))
@@ -188,7 +183,7 @@ def test_the_client_of_a_program_announces_it(node, stack, client):
 # ---- Signals ----
 
 def test_a_reload_ends_no_standby_and_does_not_reach_its_later_program(make_cluster, stack):
-    node = make_cluster(1)[1]
+    node = make_cluster(1, options=CALM)[1]
     node.write_conf()
     job = named(stack, node, "billing")
     job.said("raftd")
@@ -201,7 +196,7 @@ def test_a_reload_ends_no_standby_and_does_not_reach_its_later_program(make_clus
 
 
 def test_a_stop_or_a_closed_terminal_ends_a_standby(make_cluster, stack):
-    node = make_cluster(1)[1]
+    node = make_cluster(1, options=CALM)[1]
     node.write_conf()
     job = named(stack, node, "billing")
     job.said("raftd")

@@ -154,6 +154,7 @@ def test_seeds_repeat_and_reach_each_fault():
 
 
 @pytest.mark.slow
+@pytest.mark.timed
 def test_one_short_run():
     if reason := why_unavailable():
         pytest.skip(reason)
@@ -166,6 +167,7 @@ def test_one_short_run():
     assert sum(result.counts["application", event] for event in applications.EVENTS) >= len(pairs)
 
 
+@pytest.mark.timed
 def test_an_application_that_runs_nowhere_fails_the_run(monkeypatch: pytest.MonkeyPatch) -> None:
     """The leadership does not follow an application to a drained member."""
     if reason := why_unavailable():
@@ -189,6 +191,7 @@ def test_an_application_that_runs_nowhere_fails_the_run(monkeypatch: pytest.Monk
     shutil.rmtree(run.hosts.cluster.dir)
 
 
+@pytest.mark.timed
 def test_a_copy_under_another_lock_fails_the_run() -> None:
     if reason := why_unavailable():
         pytest.skip(reason)

@@ -23,11 +23,12 @@ import socket
 import struct
 import threading
 import time
+import uuid
 
 import pytest
 from certs import Certs
 from cost import MIB, Cost, cpu_share
-from harness import CALM, SLOWDOWN, Cluster, Node, wait_until
+from harness import CALM, SLOWDOWN, Cluster, Node, patience, wait_until
 from load import Load
 from peer import (CHANGE, FORWARD, HELLO, HELLO_S, PROGRESS, PROGRESS_ASK, RAFT, closed_at_once, cluster_id, connect,
                   frame, frame_head, greeted, hello, is_closed, message, raw_frame, send, store_of, varint)
@@ -154,7 +155,7 @@ class PacedLoad(Load):
 
 
 def writers(nodes):
-    return PacedLoad(lambda: nodes, len(nodes), name=f"w{time.monotonic_ns()}-")
+    return PacedLoad(lambda: nodes, len(nodes), name=f"w{uuid.uuid4().hex[:8]}-")
 
 
 # ---- Lengths of frames ----
@@ -168,9 +169,9 @@ def test_lengths_on_the_peer_port(impostor):
     with Cost([leader]):
         for _ in range(5):
             for length in (*BAD_LENGTHS, HELLO_MAX - 4 + 1, FRAME_MAX - 4 + 1):
-                closed_at_once(connect(leader, impostor.tls), frame_head(length))
+                closed_at_once(lambda: connect(leader, impostor.tls), frame_head(length))
             for length in (*BAD_LENGTHS, FRAME_MAX - 4 + 1):
-                closed_at_once(impostor.connect(), frame_head(length))
+                closed_at_once(impostor.connect, frame_head(length))
 
 
 @pytest.mark.smoke
@@ -179,7 +180,7 @@ def test_lengths_on_the_admin_socket(steady):
     with Cost([node]):
         for _ in range(5):
             for length in (0, 3, ADMIN_MAX - 4 + 1, 1 << 31, (1 << 32) - 1):
-                closed_at_once(admin_connect(node), struct.pack("<IBBH", length, 1, 0, 0))
+                closed_at_once(lambda: admin_connect(node), struct.pack("<IBBH", length, 1, 0, 0))
 
 
 def drip(s, pieces, pause, cost):
@@ -262,18 +263,13 @@ def test_changed_bytes(stand, kind):
     cluster, proxies = stand(kind).cluster, stand(kind).proxies
     seed = random.randrange(1 << 32)
     rng = random.Random(seed)
-    began = time.monotonic()
-    rounds = 0
     with writers(cluster.nodes) as load:
         for change in (flip, cut, insert, flip) * 4:
             for proxy in proxies.values():
                 struck(proxy, lambda data, c=change: c(rng, data) if rng.random() < 0.5 else None, NOTICED_S[kind])
-                rounds += 1
         cluster.linked()
-    written = load.check(cluster.nodes)
+    load.check(cluster.nodes)
     cluster.settled()
-    print(f"\nseed {seed}: {rounds} changes in {time.monotonic() - began:.1f} s, {written} writes, none lost; longest "
-          f"silence {load.longest_silence():.0f} ms", end="")
 
 
 # ---- Small messages with very many empty submessages ----
@@ -292,10 +288,10 @@ def test_submessage_bombs(impostor):
     with Cost([leader]) as cost:
         for sender, bomb in bombs.values():
             for _ in range(10):
-                closed_at_once(sender.connect() if sender else connect(leader, impostor.tls), bomb)
+                closed_at_once(sender.connect if sender else lambda: connect(leader, impostor.tls), bomb)
                 cost.sample()
         for _ in range(10):
-            closed_at_once(admin_connect(leader), admin_request(b"\xf8\x3f\x01" * 21000))
+            closed_at_once(lambda: admin_connect(leader), admin_request(b"\xf8\x3f\x01" * 21000))
             cost.sample()
 
 
@@ -331,7 +327,7 @@ class Crowd(threading.Thread):
 
     def __exit__(self, *_):
         self.stopping.set()
-        self.join(10 * SLOWDOWN)
+        self.join(patience(10))
 
 
 def test_a_thousand_idle_connections(steady):
@@ -359,14 +355,13 @@ def test_a_member_gets_in_through_a_crowd(steady):
     leader = steady.leader()
     follower = steady.others(leader)[0]
     follower.stop()
-    with Cost([leader]), Crowd(leader) as crowd:
-        began = time.monotonic()
+    with Cost([leader]), Crowd(leader):
         follower.start()
         steady.settled()
         steady.linked()
-        print(f"\nlinked after {time.monotonic() - began:.1f} s, through {crowd.count} strangers", end="")
 
 
+@pytest.mark.timed
 def test_slow_hellos(steady):
     """Slow connections take nearly all places. Each is closed after 3 s, whether it sends nothing,
     stops after a few bytes, or sends a byte each 100 ms."""
@@ -459,7 +454,7 @@ def test_descriptors_run_out(steady, port):
         share = cpu_share([leader], 2)
         other.ok("put", "k", port)  # existing links still work
         stopping.set()
-        worker.join(20 * SLOWDOWN)
+        worker.join(patience(20))
         assert other.status()["leader"]["id"] == leader.id and other.status()["term"] == term
         for s in held:
             s.close()
@@ -550,7 +545,7 @@ def test_absurd_numbers(impostor):
                                           (6, i)]) for i in range(5000)]:
                     s.sendall(data)
             for data in refused_raft(impostor, node, term):
-                closed_at_once(impostor.connect(node), data)
+                closed_at_once(lambda: impostor.connect(node), data)
             assert node.status()["term"] == term
     load.check([impostor.leader])
     assert impostor.leader.ctl("get", "p").error == "not_found"

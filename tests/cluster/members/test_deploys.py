@@ -330,12 +330,14 @@ def test_the_limit_ends_the_wait_for_a_slow_stop_but_not_the_stop(nodes, lock, t
 
 
 @pytest.mark.slow
+@pytest.mark.timed
 def test_a_short_limit_leaves_time_for_the_proof(nodes, service):
     service(nodes)
     maintain(nodes[0], "--wait-timeout", "4s", "--", "true", proof=USUAL_PROOF).ends()
 
 
 @pytest.mark.slow
+@pytest.mark.timed
 def test_two_voters_keep_their_checks_and_the_last_good_version(make_cluster):
     pair = make_cluster(2).formed()
     first = leader_of(pair)

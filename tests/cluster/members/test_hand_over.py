@@ -3,15 +3,17 @@ import re
 import time
 
 import pytest
+from claims import Claims
 from hand_overs import run_hand_overs
 from harness import CALM, ELECTION_TIMEOUT_S, SLOWDOWN, wait_until
 from inject import Attached, Injected, kill_traced
 from load import Load
 from needs import needs_strace
 from proxy import behind_proxies
+from timing import require_timed
 from views import leader_of
 
-SLACK_S = 3  # time to start processes on a busy machine
+SLACK_S = 3  # time to start processes
 
 
 @pytest.mark.slow
@@ -21,16 +23,16 @@ def test_no_request_fails(make_cluster, mode):
     print(run.summary())
 
 
-def timed(node, *words):
+def transfer_fails(leader, target, codes, timeout_s=ELECTION_TIMEOUT_S):
+    """The leader gives up within an election timeout. Returns its answer."""
+    require_timed()
     began = time.monotonic()
-    answer = node.ctl(*words)
-    return answer, time.monotonic() - began
-
-
-def check_ended(answer, took, codes, still_leads, timeout_s=ELECTION_TIMEOUT_S):
+    answer = leader.ctl("transfer", target.id)
+    took = time.monotonic() - began
     assert answer.error in codes, answer
     assert took < timeout_s + SLACK_S * SLOWDOWN, f"took {took:.2f} s: {answer}"
-    wait_until(lambda: still_leads.ctl("put", "after", "1").code == 0, 5, "the cluster still takes writes")
+    wait_until(lambda: leader.ctl("put", "after", "1").code == 0, 5, "the cluster still takes writes")
+    return answer
 
 
 def test_no_reachable_successor(make_cluster):
@@ -71,13 +73,13 @@ def test_a_step_down_passes_over_a_disk_that_has_just_hung(brisk):
     brisk.settled()
 
 
+@pytest.mark.timed
 def test_to_a_paused_target(brisk):
     leader = brisk.leader()
     target = brisk.others(leader)[0]
     term = leader.status()["term"]
     target.pause()
-    answer, took = timed(leader, "transfer", target.id)
-    check_ended(answer, took, {"unreachable", "transfer_failed"}, leader)
+    answer = transfer_fails(leader, target, {"unreachable", "transfer_failed"})
     if answer.error == "transfer_failed":  # the target had got the order to lead, so this leadership is over
         assert leader.status()["term"] > term
     target.resume()
@@ -87,6 +89,7 @@ def test_to_a_paused_target(brisk):
 @pytest.mark.slow
 @needs_strace
 @pytest.mark.no_sanitizer("writing 50,000 entries takes too long")
+@pytest.mark.timed
 def test_to_a_target_that_lags_by_50000_entries(make_cluster):
     """The target was away while the entries were written. It answers again, and its disk is slow. The leader keeps
     all of the log, because a snapshot would arrive too soon. A silent target counts as reachable for three heartbeats,
@@ -108,8 +111,7 @@ def test_to_a_target_that_lags_by_50000_entries(make_cluster):
         target.start(wait=False)
         shown = wait_until(heard, 20, "the target has answered again")
         assert shown["lag"] > 50000, shown
-        answer, took = timed(leader, "transfer", target.id)
-        check_ended(answer, took, {"not_caught_up"}, leader, timeout_s=5)
+        transfer_fails(leader, target, {"not_caught_up"}, timeout_s=5)
         kill_traced(target)
     target.start()
     cluster.settled(seconds=30)
@@ -163,28 +165,19 @@ def test_watch_shows_a_hand_over(trio):
 
 @pytest.mark.slow
 def test_two_are_never_entitled_at_once(brisk):
-    """Each yes is valid from the answer until the time of the request plus the rest of the lease.
-    These times never overlap for two nodes."""
-    claims = []  # (from, until, node, fence)
+    claims = Claims()
 
     def poll():
         """Ask each node. Returns the highest fence so far."""
         for node in brisk:
-            asked = time.monotonic()
-            answer = node.ctl("is-leader").obj
-            answered, until = time.monotonic(), asked + (answer["lease_remaining_ms"] or 0) / 1000
-            if answer["is_leader"] and answered < until:
-                claims.append((answered, until, node.id, answer["fence"]))
-        return max((fence for *_, fence in claims), default=0)
+            claims.record(node.id, lambda: node.ctl("is-leader").obj)
+        return max((claim.fence for claim in claims), default=0)
     for number in range(10):
         before = poll()
         brisk[1 + number % 3].ok("step-down")
         wait_until(lambda b=before: poll() > b, 15, "another node claims to lead")
         poll()
-    for begin, _, node, fence in claims:
-        for other_begin, until, other, other_fence in claims:
-            assert not (other != node and other_begin < begin < until), \
-                f"node {node} says yes with fence {fence} while node {other}'s {other_fence} holds"
+    claims.check()
 
 
 @pytest.mark.slow
@@ -202,6 +195,7 @@ def test_sigterm_hands_over(make_cluster):
     leader.start()
 
 
+@pytest.mark.timed
 def test_sigterm_without_a_reachable_successor(make_cluster):
     cluster = make_cluster(3, options={"raft.election_timeout": "2s",
                                        "raft.shutdown_transfer_timeout": "1s"}).formed()

@@ -1,10 +1,10 @@
 """Key leases, through raftctl."""
 import re
-import time
 
 import pytest
 from harness import CALM, ELECTION_TIMEOUT_S, wait_until
 from key_watches import KeyWatch
+from timing import Stopwatch
 from views import is_gone
 
 
@@ -43,11 +43,11 @@ def test_the_life_of_a_lease_through_all_members(trio):
 def test_a_key_expires_but_not_early(single):
     """An idle node without followers, which has no other reason to wake up."""
     with KeyWatch(single[1], "k", "--after", 0) as watch:
-        began = time.monotonic()
+        stopwatch = Stopwatch()
         done = single[1].run("put", "k", "v", "--ttl", "1ms", text=True)
         assert "the TTL is" in done.stderr
         assert watch.take(2) == [("put", "k"), ("delete", "k")]
-        assert time.monotonic() - began >= max(2, 4 * ELECTION_TIMEOUT_S)
+        assert stopwatch.has_passed(max(2, 4 * ELECTION_TIMEOUT_S))
     assert single[1].status()["key_leases"] == 0
 
 
@@ -66,6 +66,7 @@ def test_a_renewed_lease_outlives_its_leaders(brisk):
 
 
 @pytest.mark.slow
+@pytest.mark.timed
 def test_a_lease_ends_during_frequent_hand_overs(brisk):
     ttl = f"{8 * ELECTION_TIMEOUT_S:g}s"
     lease = brisk[1].ok("put", "renewed", "v", "--ttl", ttl)["lease"]
@@ -80,6 +81,7 @@ def test_a_lease_ends_during_frequent_hand_overs(brisk):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("size, all_crash", [(1, False), (3, False), (3, True)])
+@pytest.mark.timed
 def test_a_lease_ends_although_each_leader_crashes(make_cluster, size, all_crash):
     """Each leader lasts for a quarter of the TTL, by its own count of the renewed lease's time."""
     cluster = make_cluster(size).formed()

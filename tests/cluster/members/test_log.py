@@ -1,10 +1,10 @@
 """A reader of raftd's log may stop reading. raftd keeps working."""
 import re
-import time
 
 import pytest
 from harness import wait_until
 from log_reader import Reader
+from timing import Stopwatch
 
 
 @pytest.fixture(params=["pipe", "socket"])
@@ -35,8 +35,8 @@ def test_a_log_reader_that_stops(make_cluster, reader):
     reader.fill()
     for level in ("debug", "notice") * 5:  # each change is a line, and debug has many lines
         node.ok("log-level", level)
-    end = time.monotonic() + 2 * 2.1
-    while time.monotonic() < end:
+    stopwatch = Stopwatch()
+    while not stopwatch.has_passed(2 * 2.1):
         assert answers(node)
         node.ok("put", "k", "v")
     assert trio.leader() is node and node.status()["term"] == term, "the node stopped for a while"

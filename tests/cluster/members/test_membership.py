@@ -4,13 +4,13 @@ import re
 import shutil
 import signal
 import threading
-import time
 
 import pytest
 from harness import AFTER_WRITES, CALM, ELECTION_TIMEOUT_S, wait_until
 from inject import Attached, hung
 from load import Load
 from needs import needs_strace
+from timing import Stopwatch
 
 
 def value_on(node, key):
@@ -134,6 +134,7 @@ def test_a_node_of_another_cluster_is_refused(make_cluster):
     assert re.search(r"node 4 is in cluster \w{8}\.\.\., node \d in", message), message
 
 
+@pytest.mark.timed
 def test_a_removed_node_is_quiet_and_says_so(make_cluster):
     """The cluster does not accept the data of a removed member."""
     cluster = make_cluster(4).formed()
@@ -278,14 +279,14 @@ def test_new_voters_with_a_shorter_election_timeout(make_cluster):
         node.options["raft.election_timeout"] = f"{1000 * ELECTION_TIMEOUT_S:.0f}ms"
         node.stop()
         node.start()
-    asked = time.monotonic()
-    until = asked + first.ok("is-leader")["lease_remaining_ms"] / 1000
-    assert until > asked + 3
+    asked = Stopwatch()
+    claim_s = first.ok("is-leader")["lease_remaining_ms"] / 1000
+    assert claim_s > 3
     for node in others:
         assert first.ok("add-server", node.id, node.address)["role"] == "voter"
     first.pause()
     wait_until(lambda: any(n.ctl("is-leader").code == 0 for n in others), 20, "another node claims to lead")
-    assert time.monotonic() > until, "the claim of the first node was still valid"
+    assert asked.has_passed(claim_s), "the claim of the first node was still valid"
 
 
 def test_too_few_voters_would_be_left(make_cluster):

@@ -161,10 +161,12 @@ CASES: dict[str, tuple[list[Server | None], str, dict[str, Any]]] = {  # the ser
                     {"domain": ".members.test.", "search": "lan", "more": "options ndots:5\n"}),
     "domain replaces search": ([behind(Server(WRONG))], RIGHT, SHORT | {"more": "domain members.test.\n"}),
 }
+CLOSE_TO_THE_TIMEOUT = {"the first is very slow", "the only one needs 4 s", "a domain fails late", "a domain is slow"}
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("case", CASES)
+@pytest.mark.parametrize("case", [pytest.param(case, marks=[pytest.mark.timed] * (case in CLOSE_TO_THE_TIMEOUT))
+                                  for case in CASES])
 def test_members_find_each_other_if_glibc_does(make_cluster, case):
     servers, of_glibc, settings = CASES[case]
     with named(make_cluster, servers, **settings) as cluster:

@@ -27,7 +27,7 @@ GARBAGE = {  # test_bounds.py has lengths and random bytes
 @pytest.mark.parametrize("name", GARBAGE)
 def test_garbage_is_closed(steady, name):
     for node in steady:
-        closed_at_once(connect(node), GARBAGE[name])
+        closed_at_once(lambda: connect(node), GARBAGE[name])
 
 
 def test_garbage_while_there_is_load(steady):

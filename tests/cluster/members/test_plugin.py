@@ -36,6 +36,7 @@ def test_one_dead_voter_warns_and_no_quorum_is_critical(brisk):
     comes(one, 2, "reachable=1")
 
 
+@pytest.mark.timed
 def test_a_raftd_that_hangs_is_critical_within_the_limit_of_nrpe(single):
     node = single[1]
     comes(node, 0, "tolerates=0")

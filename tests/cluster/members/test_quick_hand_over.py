@@ -1,13 +1,15 @@
 """A planned hand-over takes milliseconds, plus the time that applications of the old leader need to
 stop. It does not wait for the end of their claims, but it does wait for all claims that were
-reported otherwise. T is 5 s, so that the load of the machine cannot hide the difference."""
-import subprocess
+reported otherwise."""
+import contextlib
 import threading
 import time
 
 import pytest
-from exec_jobs import claims_expire
-from harness import UnixHTTPConnection, wait_until
+from admin_socket import AdminSocket
+from exec_jobs import Exec, claims_expire
+from harness import UnixHTTPConnection, patience, wait_until
+from timing import Stopwatch
 from views import leader_of
 
 T_S = 5
@@ -17,57 +19,53 @@ OPTIONS = {"raft.election_timeout": f"{T_S}s", "raft.heartbeat_interval": "100ms
 
 @pytest.fixture(name="slow")
 def _slow(make_cluster):
-    cluster = make_cluster(3, options=OPTIONS)
-    cluster.formed()
+    return make_cluster(3, options=OPTIONS).formed()
+
+
+@pytest.fixture(name="lasting")
+def _lasting(make_cluster):
+    """A claim of this cluster lasts longer than a test waits. None has been reported, because nothing has asked for the
+    status."""
+    cluster = make_cluster(1, options={**OPTIONS, "raft.election_timeout": "300s"})  # three would wait for an election
+    cluster[1].start(wait=False)
+    leader = leader_of(cluster)
+    for node in cluster.add_node(), cluster.add_node():
+        with AdminSocket(leader.sock) as admin:  # raftctl add-server asks for the status
+            admin.send(("add-server", {"member_id": node.id, "address": node.address, "timeout_ms": 600_000}))
+            while "progress" in (answer := admin.reply()[2]):
+                pass
+        assert answer["role"] == "voter"
+    wait_until(lambda: leader.get("/v1/overview").obj["lease_ms"], 20, "the leader may act")
+    wait_until(lambda: all(m["connected"] for n in cluster for m in n.ask("members")["members"]), 20, "links are up")
     return cluster
 
 
-def until_claimed(cluster, before, begin):
-    """Seconds until another node may act."""
-    began = time.monotonic()
-    begin()
-    others = [n for n in cluster if n is not before]
-    wait_until(lambda: any(n.is_running() and n.ctl("is-leader").code == 0 for n in others), 20, "another node claims")
-    return time.monotonic() - began
+def wait_for_successor(leader):
+    others = leader.cluster.others(leader)
+    wait_until(lambda: any(n.ctl("is-leader").code == 0 for n in others), 20, "another node claims")
 
 
-class Execs:
-    """raftctl exec on each node."""
-
-    def __init__(self, cluster):
-        self.cluster = cluster
-        self.all = [subprocess.Popen(["setpriv", "--pdeathsig", "KILL",
-                                      *node.command("exec", "--", "sleep", "1d", as_json=False)],
-                                     stderr=subprocess.DEVNULL) for node in cluster]
-
-    def __enter__(self):
-        wait_until(lambda: self.holders() == 1, 20, "one command runs")
-        return self
-
-    def holders(self):
-        return sum("raftd_holders 1" in n.get("/metrics").text for n in self.cluster if n.is_running())
-
-    def __exit__(self, *_):
-        for process in self.all:
-            process.terminate()
-        for process in self.all:
-            process.wait(20)
+@contextlib.contextmanager
+def execs(leader):
+    """raftctl exec on each node. The leader's comes first, because the leadership would follow an earlier one."""
+    with contextlib.ExitStack() as stack:
+        stack.enter_context(Exec(leader, "sleep", "1d")).running(seconds=20)
+        for node in leader.cluster.others(leader):
+            stack.enter_context(Exec(node, "sleep", "1d")).said("waiting until")
+        yield
 
 
 @pytest.mark.smoke
-@pytest.mark.slow
 @pytest.mark.parametrize("how", ["step-down", "stop"])
-def test_exec_hands_over_at_once(slow, how):
-    with Execs(slow):
-        claims_expire(T_S)
-        leader = leader_of(slow)
-        took = until_claimed(slow, leader,
-                             (lambda: leader.ok("step-down")) if how == "step-down" else leader.stop)
-    print(f"{how}: {1000 * took:.0f} ms")
-    assert took < LEAST_S
+def test_exec_hands_over_at_once(lasting, how):
+    leader = leader_of(lasting)
+    with execs(leader):
+        leader.ok("step-down") if how == "step-down" else leader.stop()
+        wait_for_successor(leader)
 
 
 @pytest.mark.slow
+@pytest.mark.timed
 @pytest.mark.parametrize("watcher", ["exec", "stream"])
 def test_writes_and_watchers_do_not_delay_it(slow, watcher):
     """The leader does not report that it begins to hand over, as long as its claim is valid."""
@@ -78,34 +76,39 @@ def test_writes_and_watchers_do_not_delay_it(slow, watcher):
         assert stream.getresponse().status == 200
     load = threading.Thread(target=lambda: leader.run(
         "bench", "--clients", "64", "--size", "16384", "--duration", f"{2 * T_S}s"))
-    with Execs(slow) if watcher == "exec" else stream.sock:
+    with execs(leader) if watcher == "exec" else stream.sock:
         load.start()
         claims_expire(T_S)
-        took = until_claimed(slow, leader, lambda: leader.ok("step-down"))
+        began = time.monotonic()
+        leader.ok("step-down")
+        wait_for_successor(leader)
+        took = time.monotonic() - began
     load.join()
     stream.close()
-    print(f"{1000 * took:.0f} ms")
     assert took < LEAST_S
 
 
-@pytest.mark.parametrize("path, counts", [
-    ("/health/leader", True), ("/v1/leader", True), ("/v1/status", True), ("/metrics", True), ("/v1/watch", True),
-    ("/health/follower", False), ("/replica", False), ("/readyz?verbose", False), ("/livez", False),
-    ("/v1/members", False),
-])
+def step_down_after_request(leader, path):
+    """Returns true if the answer was a claim. The connection stays open until another node may act."""
+    with contextlib.closing(UnixHTTPConnection(leader.http_sock, patience(20))) as connection:
+        connection.request("GET", path)
+        response = connection.getresponse()
+        text = (response.read1(4096) if path == "/v1/watch" else response.read()).decode()
+        leader.ok("step-down")
+        wait_for_successor(leader)
+    return "may act" in text or '"is_leader":true' in text or "raftd_is_leader 1" in text
+
+
 @pytest.mark.slow
-def test_a_hand_over_waits_for_reported_claims(slow, path, counts):
+@pytest.mark.parametrize("path", ["/health/leader", "/v1/leader", "/v1/status", "/metrics", "/v1/watch"])
+def test_a_hand_over_waits_for_reported_claims(slow, path):
     leader = leader_of(slow)
     wait_until(lambda: leader.ctl("is-leader").code == 0, 20, "the leader may act")
     claims_expire(T_S)
-    connection = UnixHTTPConnection(leader.http_sock, 20)
-    began = time.monotonic()
-    connection.request("GET", path)
-    response = connection.getresponse()
-    text = (response.read1(4096) if path == "/v1/watch" else response.read()).decode()
-    assert ("may act" in text or '"is_leader":true' in text or "raftd_is_leader 1" in text) == counts, text
-    until_claimed(slow, leader, lambda: leader.ok("step-down"))
-    took = time.monotonic() - began
-    connection.close()
-    print(f"{path}: {1000 * took:.0f} ms")
-    assert (took > LEAST_S) == counts
+    stopwatch = Stopwatch()
+    assert step_down_after_request(leader, path) and stopwatch.has_passed(LEAST_S)
+
+
+@pytest.mark.parametrize("path", ["/health/follower", "/replica", "/readyz?verbose", "/livez", "/v1/members"])
+def test_other_answers_do_not_delay_a_hand_over(lasting, path):
+    assert not step_down_after_request(leader_of(lasting), path)

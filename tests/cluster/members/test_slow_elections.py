@@ -33,6 +33,7 @@ def test_links_that_are_slow_everywhere(make_cluster):
 
 @pytest.mark.slow
 @needs_strace
+@pytest.mark.timed
 def test_a_hand_over_goes_to_the_fast_disk(make_cluster):
     """There are no writes, so both followers have all entries. The one with the lower id would need
     seconds to lead."""
@@ -53,6 +54,7 @@ def test_a_hand_over_goes_to_the_fast_disk(make_cluster):
 @needs_strace
 @needs_namespaces
 @pytest.mark.parametrize("size", [1, 1_000_000])
+@pytest.mark.timed
 def test_a_follower_with_a_hung_disk_does_not_keep_a_leader(make_cluster, size):
     """The leader reaches two of the other four, which makes a majority. One of these two cannot
     store entries, but answers heartbeats. The other three nodes work and are connected."""

@@ -41,6 +41,7 @@ HAND_OVERS = {
 
 @pytest.mark.slow
 @pytest.mark.parametrize("how", ["step-down", "stop"])
+@pytest.mark.timed
 def test_the_application_works_until_the_claims_end(make_cluster, run_exec, how):
     """The wait takes 12 s."""
     cluster = make_cluster(3, options={**CALM, "raft.election_timeout": "15s", "raft.shutdown_transfer_timeout": "60s"})

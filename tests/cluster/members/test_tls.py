@@ -444,8 +444,7 @@ def test_certificates_that_the_others_refuse_cost_one_link(secure, certs, tmp_pa
         os.replace(other.path(name), certs.path(name))
     leader.ok("reload")
     said(leader, mark, "net: no link .*is not signed by a CA")
-    end = time.monotonic() + 3 * SLOWDOWN
-    wait_until(lambda: time.monotonic() > end, 10, "there was time for several renewals")
+    time.sleep(3 * SLOWDOWN)  # for several renewals
     assert leader.logged_since(mark).count("link dialled again") == 1
     status = leader.status()
     assert (status["is_leader"], status["term"], status["quorum"]["reachable"]) == (True, term, 2)

@@ -1,9 +1,9 @@
 """The previous release follows a leader that logs the age of its leases, and then becomes the leader itself."""
-import time
 
 import pytest
 from harness import ELECTION_TIMEOUT_S, wait_until
 from releases import use_build
+from timing import Stopwatch
 from views import is_gone
 
 
@@ -25,7 +25,7 @@ def test_the_previous_release_ends_no_lease_early(make_cluster, old):
     lead(cluster[2])
     first = cluster[2].status()["commit_index"]
     wait_until(lambda: cluster[3].status()["applied_index"] >= first + 4, 20, "the old member applies readings")
-    renewed = time.monotonic()
+    renewed = Stopwatch()
     cluster[2].ok("renew-lease", lease)
     lead(cluster[1])
     cluster[3].kill()
@@ -33,5 +33,5 @@ def test_the_previous_release_ends_no_lease_early(make_cluster, old):
     cluster.linked()
     lead(cluster[3])
     wait_until(lambda: is_gone(cluster[3], "k"), 10 * ttl_s, "the lease ends")
-    assert time.monotonic() - renewed >= ttl_s
+    assert renewed.has_passed(ttl_s)
     cluster.settled()

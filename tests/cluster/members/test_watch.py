@@ -4,7 +4,7 @@ import threading
 import time
 
 import pytest
-from harness import CALM, SLOWDOWN, Conversation, wait_until
+from harness import CALM, SLOWDOWN, Conversation, patience, wait_until
 
 
 def test_leader_is_the_same_everywhere(make_cluster):
@@ -54,6 +54,7 @@ def test_status_for_people(trio):
                node.run("status", text=True).stdout, 10, "degraded, with numbers")
 
 
+@pytest.mark.timed
 def test_wait_that_holds_already(trio):
     leader = trio.leader()
     for node in trio:
@@ -62,6 +63,7 @@ def test_wait_that_holds_already(trio):
     assert leader.ok("wait", "--for", "leader")["waited_ms"] < 1000 * SLOWDOWN
 
 
+@pytest.mark.timed
 def test_wait_times_out(trio):
     follower = trio.others(trio.leader())[0]
     start = time.monotonic()
@@ -134,7 +136,7 @@ def test_wait_begins_before_raftd(brisk):
     time.sleep(0.3)
     assert not answers, "raftctl still waits"
     node.start()
-    thread.join(25 * SLOWDOWN)
+    thread.join(patience(25))
     assert answers and answers[0].code == 0, answers
 
 
@@ -149,7 +151,7 @@ def test_wait_continues_when_raftd_restarts(brisk):
     node.start()
     wait_until(node.clients, 5, "raftctl is connected again")
     node.ok("transfer", node.id)
-    thread.join(25 * SLOWDOWN)
+    thread.join(patience(25))
     assert answers and answers[0].code == 0, answers
 
 
@@ -196,7 +198,7 @@ def test_quiet_watch_is_quiet(trio):
     """Without a change there is no output, although the lease is renewed all the time."""
     with trio.leader().watch() as watch:
         assert watch.line(5)
-        assert watch.line(2 / SLOWDOWN) is None
+        assert not watch.pending and not watch.selector.select(2)
 
 
 def test_many_watchers(brisk):
@@ -242,9 +244,9 @@ def test_bench_keep_and_text(single):
 def test_bench_loses_its_daemon(trio):
     node = trio[2]
     answers = []
-    thread = threading.Thread(target=lambda: answers.append(node.ctl("bench", "--duration", "20s")))
+    thread = threading.Thread(target=lambda: answers.append(node.ctl("bench", "--duration", "10m")))
     thread.start()
     wait_until(lambda: node.ok("list", "bench/")["kvs"], 10, "the writes have begun")
     node.kill()
-    thread.join(15 * SLOWDOWN)
+    thread.join(patience(15))
     assert answers and answers[0].code == 3 and answers[0].error == "unreachable"

@@ -67,11 +67,11 @@ def test_a_stop_waits_for_a_client_that_reads(make_cluster):
 
 
 def test_a_stop_does_not_wait_for_a_client_that_does_not_read(make_cluster):
-    node = make_cluster(1, options={"raft.shutdown_transfer_timeout": "60s"}).formed()[1]
+    node = make_cluster(1, options={"raft.shutdown_transfer_timeout": "10m"}).formed()[1]
     with ManyWatches(node.sock) as watch:
         watch.open(["k"])
         fall_behind(node)
-        node.stop(seconds=15)
+        node.stop()
 
 
 def restore_during_a_watch(node):

@@ -16,6 +16,7 @@ from gateway import b64
 from grpc_client import (CONTINUATION, END_STREAM, GOAWAY, HEADERS, PING, PRIORITY, RST_STREAM, SETTINGS, Connection,
                          Status, begin, data, field, fields, frame, prefixed)
 from harness import CALM, die_with_parent, wait_until
+from timing import Stopwatch
 
 PUT = field(1, b"app/k") + field(2, b"v")
 WATCH = field(1, field(1, b"app/k"))
@@ -114,8 +115,8 @@ def flood(address, seconds):
         streams = 200_000 // len(frames(1))
         chunks = [b"".join(frames(2 * (streams * i + j) + 1) for j in range(streams)) for i in range(20)]
         flooders += [flooder(address, chunks) for _ in range(10)]
-    ends = time.monotonic() + seconds
-    while time.monotonic() < ends:
+    stopwatch = Stopwatch()
+    while not stopwatch.has_passed(seconds):
         for one in flooders:
             next(one)
         time.sleep(0.001)
@@ -135,6 +136,7 @@ def take_priority():
 
 
 @pytest.mark.slow
+@pytest.mark.timed
 def test_floods_cost_bounded_memory_and_no_election(make_cluster):
     cluster = make_cluster(3, api=True)
     shorten_quarantine(*cluster)

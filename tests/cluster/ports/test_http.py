@@ -5,6 +5,7 @@ import time
 
 import pytest
 from harness import EXIT_CONFIG, SLOWDOWN, UnixHTTPConnection, wait_until
+from timing import Stopwatch
 from views import metrics
 
 JSON = "application/json"
@@ -136,12 +137,12 @@ def test_long_poll(three):
     node = next(n for n in three if n is not leader)
     etag = node.get("/v1/leader").obj["etag"]
     assert node.get(f"/v1/leader?after={etag}").status == 304
-    began = time.monotonic()
+    stopwatch = Stopwatch()
     answer = node.get(f"/v1/leader?wait=300ms&after={etag}")
     assert (answer.status, answer.text) == (304, "")
     assert answer.headers["ETag"] == f'"{etag}"'
-    assert time.monotonic() - began >= 0.299, "raftd counts whole milliseconds"
-    assert node.get("/v1/leader?wait=60s&after=000000000000ffff").status == 200, "another state is answered at once"
+    assert stopwatch.has_passed(0.299), "raftd counts whole milliseconds"
+    assert node.get("/v1/leader?wait=10m&after=000000000000ffff").status == 200, "another state is answered at once"
     connection = UnixHTTPConnection(node.http_sock, 20 * SLOWDOWN)
     connection.request("GET", f"/v1/leader?wait=10m&after=%22{etag}%22")
     wait_until(lambda: metrics(node)["raftd_http_watchers"] == 1, 10, "the request waits")

@@ -1,7 +1,4 @@
-"""HTTP clients that attack the leader do not affect members, writes or other clients.
-
-The printed figures (pytest -s) depend on the load of the machine.
-"""
+"""HTTP clients that attack the leader do not affect members, writes or other clients."""
 import json
 import random
 import selectors
@@ -12,11 +9,12 @@ import threading
 import time
 
 import pytest
-from cost import KEPT_BY_SANITIZER, MIB, anonymous_bytes, cpu_seconds, descriptors
-from harness import ROOT, SLOWDOWN, WITH_PARENT, wait_until
+from cost import KEPT_BY_SANITIZER, MIB, anonymous_bytes, descriptors
+from harness import ROOT, SLOWDOWN, WITH_PARENT, patience, wait_until
 from load import Load
 from peer import send
 from raw_sockets import read_all, reset, status_of
+from timing import Stopwatch
 from views import metrics
 
 GET = b"GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n"
@@ -38,7 +36,6 @@ class Watchman(threading.Thread):
         super().__init__(daemon=True)
         self.node = node
         self.stopping = threading.Event()
-        self.took = []
         self.failed = []
         self.most_memory = 0
 
@@ -49,14 +46,12 @@ class Watchman(threading.Thread):
                 return
 
     def ask(self):
-        began = time.monotonic()
         try:
             answer = self.node.get("/v1/leader")
             if not (answer.status == 200 and answer.obj["is_leader"]):
                 self.failed.append(answer)
         except (OSError, ValueError, EOFError) as error:
             self.failed.append(error)
-        self.took.append(time.monotonic() - began)
         self.most_memory = max(self.most_memory, anonymous_bytes(self.node))
 
 
@@ -72,7 +67,7 @@ def _leader(trio, request):
         watchman.start()
         yield leader
         watchman.stopping.set()
-        watchman.join(10 * SLOWDOWN)
+        watchman.join(patience(10))
     written = load.check([leader])
     status = leader.status()
     assert status["is_leader"] and status["term"] == term, "an election was forced"
@@ -80,8 +75,7 @@ def _leader(trio, request):
     wait_until(lambda: metrics(leader)["raftd_http_connections"] == 1, 5, "all clients have left")
     wait_until(lambda: descriptors(leader) <= fds, 5, "their descriptors are closed")
     grown = anonymous_bytes(leader) - memory
-    print(f"\n{request.node.name}: {written} writes, none failed; /v1/leader {len(watchman.took)} "
-          f"times, max {1000 * max(watchman.took):.0f} ms; anonymous memory before "
+    print(f"\n{request.node.name}: {written} writes, none failed; anonymous memory before "
           f"{memory // 1024} KiB, most {watchman.most_memory // 1024} KiB, after {grown // 1024:+d} KiB")
     assert grown < 24 * MIB + KEPT_BY_SANITIZER  # including the writes
 
@@ -99,6 +93,7 @@ def refused(node, data):
 # ---- Attacks ----
 
 @pytest.mark.slow
+@pytest.mark.timed
 def test_slow_loris(leader):
     crowd = [leader.connect_http() for _ in range(300)]
     began, open_ones = time.monotonic(), list(crowd)
@@ -173,7 +168,6 @@ def test_a_long_poll_that_is_reset_costs_nothing(leader):
 def test_pipelined(leader):
     count = 10000
     with leader.connect_http() as s:
-        began = time.monotonic()
         data = b"".join(GET.replace(b"/livez", b"/livez" if i % 3 else b"/health/follower")
                         for i in range(count))
         writer = threading.Thread(target=send, args=(s, data), daemon=True)
@@ -187,9 +181,7 @@ def test_pipelined(leader):
                 length = int(value) if name == b"Content-Length" else length
             said.read(length)
         writer.join()
-        took = time.monotonic() - began
     assert seen == [200 if i % 3 else 503 for i in range(count)]
-    print(f"\n{count} pipelined requests: {count / took:.0f}/s")
 
 
 def test_two_thousand_connections(leader):
@@ -215,20 +207,18 @@ def not_reset(s):
 
 def test_five_hundred_that_ask_as_fast_as_they_can(leader):
     """Each client sends its next request when it has an answer."""
-    selector, answers = selectors.DefaultSelector(), 0
+    selector = selectors.DefaultSelector()
     crowd = [leader.connect_http() for _ in range(500)]
     for i, s in enumerate(crowd):
         path = (b"/livez", b"/metrics", b"/v1/status", b"/v1/leader")[i % 4]
         request = GET.replace(b"/livez", path)
         selector.register(s, selectors.EVENT_READ, request)
         send(s, request)
-    began = time.monotonic()
-    while time.monotonic() - began < 5:
+    stopwatch = Stopwatch()
+    while not stopwatch.has_passed(5):
         for key, _ in selector.select(1):
             assert key.fileobj.recv(1 << 16)
-            answers += 1
             send(key.fileobj, key.data)
-    print(f"\n500 clients: {answers / 5:.0f} requests/s")
     for s in crowd:
         s.close()
 
@@ -251,7 +241,6 @@ def test_random_bytes(leader):
 
 
 def test_thousands_of_connections_one_after_the_other(leader):
-    began = time.monotonic()
     for i in range(6000):
         s = leader.connect_http()
         if i % 3 == 1:
@@ -259,7 +248,6 @@ def test_thousands_of_connections_one_after_the_other(leader):
         if i % 3 == 2:
             reset(s)
         s.close()
-    print(f"\n6000 connections: {6000 / (time.monotonic() - began):.0f}/s")
 
 
 # ---- Streams ----
@@ -289,7 +277,7 @@ class Streams:
 
     def __exit__(self, *_):
         self.process.stdin.close()
-        self.process.wait(10 * SLOWDOWN)
+        self.process.wait(patience(10))
         self.process.stdout.close()
 
 
@@ -313,25 +301,15 @@ def test_a_thousand_streams(make_cluster):
         wait_until(lambda: streams.all_see(leader, WATCHERS), 15, "all streams show the first state")
         per_client = (anonymous_bytes(leader) - before) // WATCHERS
         assert leader.get("/v1/watch").status == 503, "one stream too many"
-        cpu, began = cpu_seconds(leader), time.monotonic()
-        while time.monotonic() - began < 3:
-            leader.get("/livez")
-            time.sleep(0.1)
-        cpu = (cpu_seconds(leader) - cpu) / (time.monotonic() - began)
-        took = []
         for _ in range(2):  # the node follows, then leads again
             now = cluster.leader()
-            began = time.monotonic()
             now.ok("step-down" if now is leader else "transfer", *([] if now is leader else [leader.id]))
             wait_until(lambda: streams.all_see(leader, WATCHERS), 20, "all streams show the next state")
-            took.append(1000 * (time.monotonic() - began))
         most = anonymous_bytes(leader) - before
         assert metrics(leader)["raftd_http_watchers"] == WATCHERS
     wait_until(lambda: metrics(leader)["raftd_http_watchers"] == 0, 10, "all clients have left")
     wait_until(lambda: descriptors(leader) <= fds, 5, "their descriptors are closed")
-    print(f"\n{WATCHERS} streams: {per_client} bytes each, after {len(took)} changes of the leader "
-          f"{most // WATCHERS}; CPU {100 * cpu:.1f} % while nothing changes; all told of a change "
-          f"and back {max(took):.0f} ms after it was asked for")
+    print(f"\n{WATCHERS} streams: {per_client} bytes each, after two changes of the leader {most // WATCHERS}")
     assert most < WATCHERS * 32 * 1024 + KEPT_BY_SANITIZER
 
 
@@ -342,9 +320,7 @@ def test_a_slow_reader_is_disconnected(make_cluster):
     node = cluster[1]
     with Streams(node, 10) as streams:
         wait_until(lambda: streams.all_see(node, 10), 10, "ten streams show the state")
-        began = time.monotonic()
         with slow_reader(node):
             wait_until(lambda: metrics(node)["raftd_http_watchers"] == 11, 10, "the slow reader has a stream, too")
             wait_until(lambda: metrics(node)["raftd_http_watchers"] == 10, 60, "the slow reader is disconnected")
-            print(f"\ncut off after {time.monotonic() - began:.1f} s")
         wait_until(lambda: streams.all_see(node, 10), 10, "the other ten continue")

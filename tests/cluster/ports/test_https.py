@@ -9,7 +9,6 @@ import shutil
 import socket
 import ssl
 import subprocess
-import time
 
 import pytest
 from certs import Certs, secured
@@ -19,6 +18,7 @@ from harness import CALM, EXIT_CONFIG, RAFTD, SLOWDOWN, wait_until
 from load import Load
 from needs import needs_program
 from raw_sockets import reset
+from timing import Stopwatch
 from views import metrics
 
 SHAKE_S = 5  # the time limit of a handshake
@@ -171,9 +171,9 @@ def test_waiting_for_another_leader(secure):
     first = stream.state()
     assert first["is_leader"] and stream.event() == ("hb", {})
     etag = json.loads(ask(leader, "/v1/leader")[2])["etag"]
-    began = time.monotonic()
+    stopwatch = Stopwatch()
     assert ask(leader, f"/v1/leader?wait=300ms&after={etag}")[0] == 304
-    assert time.monotonic() - began >= 0.299, "raftd counts whole milliseconds"
+    assert stopwatch.has_passed(0.299), "raftd counts whole milliseconds"
     with shaken(leader) as s:
         s.sendall(f"GET /v1/leader?wait=60s&after={etag} HTTP/1.0\r\n\r\n".encode())
         wait_until(lambda: watchers(leader) == 2, 10, "the request waits")
@@ -345,26 +345,25 @@ def test_slow_clients_cost_little(secure):
     and all slow clients are disconnected."""
     leader = secure.leader()
     term, fds, memory = leader.status()["term"], descriptors(leader), anonymous_bytes(leader)
-    context, half, took = trusting(leader), client_hello()[:100], []
+    context, half = trusting(leader), client_hello()[:100]
     late = []  # on a busy machine a good client may be disconnected like the others, and asks again
     with Load(lambda: [leader], 1) as load:
         crowd = [shaken(leader, context) for _ in range(IDLE)]
         each = (anonymous_bytes(leader) - memory) // IDLE
         stalled = stalled_reader(leader)
-        began = time.monotonic()
+        stopwatch = Stopwatch()
         silent = [leader.connect_http() for _ in range(SILENT)]
         for s in silent[::2]:
             s.sendall(half)
 
         def answered():
-            asked = time.monotonic()
+            asked = Stopwatch()
             try:
                 answer = ask(leader, "/v1/leader", context=context)
-            except OSError:
-                late.append(time.monotonic() - asked)
-                assert late[-1] > SHAKE_S - 0.1, "the client is disconnected too early"
+            except OSError as error:
+                late.append(error)
+                assert asked.has_passed(SHAKE_S - 0.1), "the client is disconnected too early"
                 return False
-            took.append(time.monotonic() - asked)
             assert json.loads(answer[2])["is_leader"]
             return True
 
@@ -373,7 +372,7 @@ def test_slow_clients_cost_little(secure):
             return metrics(leader)[name]
         wait_until(lambda: SILENT <= counted("raftd_http_tls_refused_total") <= SILENT + len(late),
                    SHAKE_S + 10, "all slow handshakes are refused")
-        assert time.monotonic() - began >= SHAKE_S - 0.1, "too early"
+        assert stopwatch.has_passed(SHAKE_S - 0.1), "too early"
         say_nonsense(leader)
         assert wait_until(lambda: counted("raftd_http_slow_readers_total"), REQUEST_S + 10,
                           "a client that reads nothing is disconnected") == 1
@@ -385,6 +384,6 @@ def test_slow_clients_cost_little(secure):
     for s in (*crowd, *silent, stalled):
         s.close()
     wait_until(lambda: descriptors(leader) <= fds, 15, "their descriptors are closed")
-    print(f"\n{IDLE} idle: {each} bytes each; /v1/leader by HTTPS {len(took)} times, max {1000 * max(took):.0f} ms; "
+    print(f"\n{IDLE} idle: {each} bytes each; "
           f"anonymous memory {(anonymous_bytes(leader) - memory) // 1024:+d} KiB after")
     assert each < 64 * 1024 or HAS_SANITIZER

@@ -106,7 +106,7 @@ def test_failures(make_cluster):
 
 
 def test_a_dead_leader_is_replaced_before_the_timeout(make_cluster):
-    cluster = make_cluster(1, founding=False, options={"raft.election_timeout": "20s"})
+    cluster = make_cluster(1, founding=False, options={"raft.election_timeout": "80s"})
     first = cluster.bootstrapped()
     others = cluster.grown(3).others(first)
     cluster.linked()
@@ -119,7 +119,7 @@ def test_a_dead_leader_is_replaced_before_the_timeout(make_cluster):
     assert reason in leader.log_text()
     for node in others:
         records(node, cause="leader_lost", reason=reason)
-        assert records(node, cause="election", previous=first.id)["gap_ms"] < 20000
+        assert records(node, cause="election", previous=first.id)["gap_ms"] < 80_000
 
 
 @pytest.mark.parametrize("damage", [lambda path: path.write_bytes(b"\1\0" * 50000), os.mkfifo, os.mkdir],

@@ -3,12 +3,12 @@ import http.server
 import os
 import signal
 import threading
-import time
 
 import pytest
 from example_sidecars import Shell, load_sidecar
 from harness import CALM, wait_until
 from needs import needs_program
+from timing import Stopwatch
 from views import metrics
 
 
@@ -129,13 +129,13 @@ def test_sidecars_say_once_why_raftd_does_not_answer(make_cluster, caplog):
         wait_until(lambda: "refused" in caplog.text, 5, "the Python sidecar says it")
         wait_until(lambda: "connect" in shell.said, 5, "the shell sidecar says it")
         with http.server.ThreadingHTTPServer((address, int(port)), Wrong) as server:
-            began = time.monotonic()
+            stopwatch = Stopwatch()
             threading.Thread(target=server.serve_forever, daemon=True).start()
             wait_until(lambda: "raftd is elsewhere" in caplog.text, 5, "the Python sidecar shows the answer")
             wait_until(lambda: "raftd is elsewhere" in shell.said, 5, "the shell sidecar shows the answer")
             wait_until(lambda: sidecar._status == 404, 10, "the Python sidecar has asked for a stream, too")
-            most = max(100, 20 * (time.monotonic() - began))  # with their pauses, they ask 12 times a second
-            assert Wrong.asked < most, "they do not ask without a pause"
+            asked = Wrong.asked  # with their pauses, they ask 12 times a second
+            assert asked < 100 or stopwatch.has_passed(asked / 20), "they do not ask without a pause"
             server.shutdown()
         cluster.formed()
         wait_until(lambda: sidecar.fence() and shell.runs(), 10, "both sidecars act")

@@ -61,7 +61,7 @@ def test_the_views_name_the_loss_as_a_past_cause(make_cluster, start):
 @pytest.mark.slow
 @pytest.mark.parametrize("kind, code", [("exec", "application_down"), ("lock", "lock_down")])
 def test_a_service_that_the_loss_has_stopped_is_its_consequence(make_cluster, tmp_path, kind, code):
-    cluster, ready = make_cluster(3).formed(), tmp_path / "ready"
+    cluster, ready = make_cluster(3, options=SLOW).formed(), tmp_path / "ready"
     survivor = cluster.leader()
     ready.touch()
     with contextlib.ExitStack() as stack:

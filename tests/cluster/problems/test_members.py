@@ -181,6 +181,7 @@ def test_answers_that_come_too_late_for_a_claim(make_cluster):
 # ---- The history, and the cause of a silence ----
 
 @pytest.mark.slow
+@pytest.mark.timed
 def test_a_full_list_does_not_change_the_history(brisk):
     leader = brisk.leader()
     absent = brisk.others(leader)[0]

@@ -33,8 +33,8 @@ def lines(node, words, code):
 
 
 @pytest.mark.slow
-def test_an_outage_can_be_read_after_a_reboot(single):
-    node, database, checked = single[1], single.dir / "database", single.dir / "checked"
+def test_an_outage_can_be_read_after_a_reboot(node):
+    database, checked = node.dir / "database", node.dir / "checked"
     database.touch()
     check = ["--name", "billing", "--check", f"test -e {database} && touch {checked}", "--check-interval", "100ms"]
     with Exec(node, "sleep", "600", options=check) as job:
@@ -59,9 +59,9 @@ def test_an_outage_can_be_read_after_a_reboot(single):
 
 
 @pytest.mark.slow
-def test_an_outage_goes_on_after_a_reboot_in_its_middle(single):
+def test_an_outage_goes_on_after_a_reboot_in_its_middle(node):
     """The copy after the reboot would have a minute for its first check."""
-    node, database, checked = single[1], single.dir / "database", single.dir / "checked"
+    database, checked = node.dir / "database", node.dir / "checked"
     database.touch()
     check = ["--name", "billing", "--check", f"test -e {database} && touch {checked}", "--check-interval", "100ms"]
     with Exec(node, "sleep", "600", options=check) as job:

@@ -11,6 +11,7 @@ from problems import await_end, await_problem, listed, past
 from restarted import SOUND, Unit
 from sites import stays_true
 from timers import clock_at
+from timing import require_timed
 from views import application, leader_of, metrics
 
 pytestmark = pytest.mark.slow
@@ -103,6 +104,7 @@ def lose_database(service):
 
 def assert_critical_at(service, began, after_s):
     """All members list the outage when it has lasted that long, and date it alike."""
+    require_timed()
     seen = [(await_problem(node, service.down, "billing", "critical", seconds=after_s + 10), time.time())
             for node in service.nodes]
     for found, seen_at in seen:
@@ -129,6 +131,7 @@ def load_balancer(nodes):
 
 
 @both_timeouts
+@pytest.mark.timed
 def test_the_database_goes_down(service, timeout):
     """The followers have just had a report, so they hear of the failure only after the hand-over."""
     nodes = service.form(timeout)
@@ -156,6 +159,7 @@ def test_the_database_goes_down(service, timeout):
 
 
 @pytest.mark.parametrize("interval_s", [0.2, 6])
+@pytest.mark.timed
 def test_the_failed_checks_are_a_part_of_the_outage(service, interval_s):
     """raftctl dates the fault half an interval before the first failed check, and the third one ends the instance."""
     service.start_on(service.form(), *check_of(service, f"{interval_s * 1000:.0f}ms"))
@@ -163,6 +167,7 @@ def test_the_failed_checks_are_a_part_of_the_outage(service, interval_s):
 
 
 @both_timeouts
+@pytest.mark.timed
 def test_the_preferred_host_returns_with_an_instance_that_never_passes_its_check(service, timeout):
     first, preferred, _ = nodes = service.form(timeout)
     check = ("--check", f"test $RAFTD_NODE_ID != {preferred.id} -o -e {service.dir}/repaired",
@@ -273,7 +278,7 @@ def test_an_application_does_not_wait_on_a_member_that_is_off(make_cluster, tmp_
 
 
 def test_an_unlisted_application_that_loses_its_claim_in_a_stall_is_down(make_cluster):
-    cluster = make_cluster(3).formed()
+    cluster = make_cluster(3, options={"raft.election_timeout": "2s"}).formed()
     first = leader_of(cluster)
     with Exec(first, "sleep", "1d", options=["--name", "billing"]) as job:
         wait_until(lambda: all([row.get("record", {}).get("state") for row in node.status()["applications"]] == ["up"]

@@ -30,8 +30,7 @@ def an_outage(node, kind):
 @pytest.mark.smoke
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", KINDS)
-def test_the_history_has_the_cause_after_a_restart(single, kind):
-    node = single[1]
+def test_the_history_has_the_cause_after_a_restart(node, kind):
     problem = an_outage(node, kind)
     outage, = past(node.restart(), KINDS[kind])
     for cause in problem.get("cause"), outage.get("cause"):
@@ -41,8 +40,7 @@ def test_the_history_has_the_cause_after_a_restart(single, kind):
 
 
 @pytest.mark.upgrade
-def test_this_release_and_the_previous_one_open_the_same_history(single, old):
-    node = single[1]
+def test_this_release_and_the_previous_one_open_the_same_history(node, old):
     an_outage(node, "exec")
     written, = past(node, "application_down")
     assert written["cause"]

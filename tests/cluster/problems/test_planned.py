@@ -3,7 +3,7 @@ import contextlib
 
 import pytest
 from exec_jobs import Exec
-from harness import wait_until
+from harness import CALM, wait_until
 from lock_jobs import holding, until_file, waiting
 from maintenance import USUAL_PROOF, maintain
 from problems import await_problem, codes, listed, past, watched
@@ -56,7 +56,7 @@ def test_listed_services_that_a_new_cluster_still_lacks_are_not_critical(make_cl
 @pytest.mark.slow
 def test_a_maintenance_is_one_line_and_no_warning(make_cluster, start, tmp_path):
     """The host in maintenance has the only standbys, and its raftd is down for a part of the time."""
-    cluster, done = make_cluster(3).formed(), tmp_path / "done"
+    cluster, done = make_cluster(3, options=CALM).formed(), tmp_path / "done"
     leader = cluster.leader()
     host, other = cluster.others(leader)
     with contextlib.ExitStack() as stack:
@@ -96,7 +96,7 @@ def test_a_maintenance_hides_no_older_warning_and_no_other_member(make_cluster):
 
 @pytest.mark.slow
 def test_an_application_says_that_it_waits_for_the_stop_of_another_one(make_cluster, tmp_path):
-    cluster, crash = make_cluster(3).formed(), tmp_path / "crash"
+    cluster, crash = make_cluster(3, options=CALM).formed(), tmp_path / "crash"
     leader = cluster.leader()
     standby = cluster.others(leader)[0]
     with contextlib.ExitStack() as stack:

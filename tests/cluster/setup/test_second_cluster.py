@@ -4,7 +4,6 @@ import shutil
 import socket
 import ssl
 import threading
-import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -13,6 +12,7 @@ from inject import Injected
 from lan import ip
 from needs import needs_strace
 from new_hosts import TIMING, found, grow, host, init_words, invite, run, unchanged, works
+from timing import Stopwatch
 
 CALLED = r"already_member: a member of a cluster calls this host from 127\..*invite NAME ADDRESS --replace"
 RUNS = "the node's raftd, which keeps its data.*Stop it"
@@ -62,10 +62,10 @@ def test_a_host_that_members_call_founds_no_cluster(members):
 def test_a_slow_start_is_no_time_of_listening(make_cluster):
     """`bootstrap` waits until the uptime is long enough for each member to have called."""
     node = make_cluster(0).add_node(start=False)
-    began = time.monotonic()
+    stopwatch = Stopwatch()
     with Injected(node, "flock:delay_exit=1000000"):
         node.start()
-    assert node.status()["process"]["uptime_ms"] / 1000 < time.monotonic() - began - 1
+    assert stopwatch.has_passed(node.status()["process"]["uptime_ms"] / 1000 + 1)
 
 
 def test_both_sides_name_a_second_cluster_that_was_forced(members):

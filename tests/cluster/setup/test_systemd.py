@@ -1,12 +1,12 @@
 """The messages of raftd to systemd: READY, STATUS, WATCHDOG, STOPPING."""
 import json
-import os
 import pathlib
 import re
 import shutil
 import signal
 import subprocess
 import time
+import uuid
 
 import pytest
 from certs import Certs
@@ -18,8 +18,7 @@ from service_manager import Manager
 
 @pytest.fixture(params=["path", "abstract"])
 def manager(request, tmp_path):
-    name = f"\0raftd-test-{os.getpid()}-{time.monotonic_ns()}" if request.param == "abstract" \
-        else str(tmp_path / "notify")
+    name = f"\0raftd-test-{uuid.uuid4()}" if request.param == "abstract" else str(tmp_path / "notify")
     made = Manager(name)
     made.name = name.replace("\0", "@")
     yield made
@@ -98,6 +97,7 @@ def test_a_member_is_started_again_until_an_agent_has_written_its_files(make_clu
     node.start().ok("get", "k")
 
 
+@pytest.mark.timed
 def test_watchdog_stops_when_the_loop_hangs(make_cluster, manager):
     cluster = make_cluster(1)
     node = cluster[1]
@@ -121,6 +121,7 @@ def test_watchdog_stops_when_the_loop_hangs(make_cluster, manager):
 
 
 @needs_strace
+@pytest.mark.timed
 def test_watchdog_stops_when_only_the_loop_hangs(make_cluster, manager):
     """The disk threads still run. They must not feed the watchdog."""
     cluster = make_cluster(1)

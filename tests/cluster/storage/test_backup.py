@@ -14,13 +14,13 @@ import string
 import struct
 import subprocess
 import threading
-import time
 
 import pytest
 import shipped
 from cost import MEMORY_FACTOR
 from harness import RAFTCTL, SLOWDOWN, as_nobody, process_state, wait_until
 from offline import assert_from_the_clock, data_of, numbers_now, restored
+from timing import Stopwatch
 from views import leads
 
 
@@ -464,9 +464,9 @@ def test_a_client_that_stops_reading_costs_nothing(make_cluster):
     term = leader.status()["term"]
     before = rss(leader)
     client = ask_and_not_read(leader)
-    end = time.monotonic() + 2 * timeout_s
+    stopwatch = Stopwatch()
     written = 0
-    while time.monotonic() < end:
+    while not stopwatch.has_passed(2 * timeout_s):
         leader.ok("put", "meanwhile", str(written))
         written += 1
     assert rss(leader) - before < (8 << 20) * MEMORY_FACTOR  # a sanitizer keeps freed memory for a while

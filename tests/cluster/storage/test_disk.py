@@ -166,7 +166,7 @@ def test_slow_disk_of_a_follower_slows_no_other_node(trio):
 
 
 def test_leader_whose_disk_hangs_hands_over(make_cluster):
-    """A sync takes 30 s. The leader tells a member with all entries to lead, so that no
+    """A sync takes 10 minutes. The leader tells a member with all entries to lead, so that no
     election timeout has to pass. The old leader still answers, knows the reason, and forwards
     requests."""
     cluster = make_cluster(3, options={"storage.stall_timeout": "1s"}).formed()
@@ -174,7 +174,7 @@ def test_leader_whose_disk_hangs_hands_over(make_cluster):
     others = cluster.others(victim)
     term = victim.status()["term"]
     written = 0
-    with Attached(victim, "fdatasync:delay_enter=30000000"):
+    with Attached(victim, "fdatasync:delay_enter=600000000"):
         with victim.batch(timeout="25s") as batch:
             # The others are a majority. Writes continue during the hang, during the hand-over, and
             # after it.

@@ -1,6 +1,5 @@
 """Small file systems that get full while the cluster runs: real ones of 32 MiB, mounted by the
 test."""
-import time
 
 import pytest
 from harness import CALM, wait_until
@@ -8,6 +7,7 @@ from inject import Attached
 from needs import needs_strace
 from problems import await_end, await_problem
 from small_disk import disk_state, put_data_on
+from timing import Stopwatch
 
 VALUE = "v" * 100_000
 
@@ -173,7 +173,7 @@ def test_the_leader_stays_if_all_disks_are_low(small_disks, make_cluster):
     wait_until(lambda: all(disk_state(n) == "low" for n in cluster), 20, "all disks are low")
     cluster.settled()
     term = cluster.leader().status()["term"]
-    end = time.monotonic() + 3
-    while time.monotonic() < end:
+    stopwatch = Stopwatch()
+    while not stopwatch.has_passed(3):
         assert cluster[2].ctl("put", "more", VALUE).error == "no_space"
     assert cluster.leader().status()["term"] == term

@@ -8,7 +8,6 @@ import re
 import signal
 import socket
 import struct
-import time
 
 import pytest
 from admin_socket import AdminSocket, ask_together
@@ -23,6 +22,7 @@ from harness import CALM, ROOT, SLOWDOWN, wait_until
 from inject import Attached
 from needs import needs_program, needs_strace
 from openapi import Port
+from timing import Stopwatch
 
 pytestmark = [pytest.mark.parametrize("small_disks", ["ext4"], indirect=True), needs_program("fsfreeze")]
 
@@ -137,10 +137,10 @@ def watched(node, disks, calls):
     """Freezes the disks of a node for longer than any claim lasts, and records the calls of its loop thread."""
     kinds = "%file,%fstat,%fstatfs,write,writev,pread64"
     with Attached(node, None, calls, kinds, thread="raftd"), disks[0].frozen(), disks[1].frozen():
-        all_expired = time.monotonic() + TTL_S + 1  # unless they are renewed
+        frozen = Stopwatch()
         yield
-        wait_until(lambda: request(node.http, "GET", "/metrics") and time.monotonic() > all_expired, 60,
-                   "each claim from before the freeze has expired", poll_s=0.2)
+        wait_until(lambda: request(node.http, "GET", "/metrics") and frozen.has_passed(TTL_S + 1), 60,
+                   "each claim from before the freeze has expired or was renewed", poll_s=0.2)
 
 
 def files_in(calls):
@@ -155,6 +155,7 @@ def files_in(calls):
 @pytest.mark.slow
 @pytest.mark.parametrize(("leader_id", "ask", "options"), [(1, ask_everything, {"storage.stall_timeout": "10m"}),
                                                            (2, ask_views, {})], ids=["leader", "follower"])
+@pytest.mark.timed
 def test_no_program_stops_whatever_is_asked(small_disks, make_cluster, tmp_path, leader_id, ask, options):
     """A write that waits is a disk that hangs: a leader hands over after stall_timeout, and a follower is behind."""
     data, conf = disks = small_disks(2)
