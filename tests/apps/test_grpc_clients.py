@@ -13,12 +13,12 @@ import sys
 
 import go
 import pytest
-from harness import SLOWDOWN, WITH_PARENT, wait_until
+from harness import SEED, SLOWDOWN, WITH_PARENT, wait_until
 from needs import needs_namespaces
 from shaped import slow_loopback
 
 HERE = pathlib.Path(__file__).parent
-ENV = {**os.environ, "no_proxy": "*", "no_grpc_proxy": "*"}
+ENV = {**os.environ, "no_proxy": "*", "no_grpc_proxy": "*", "RAFTD_TEST_SEED": str(SEED)}
 PATIENCE_S = 300 * SLOWDOWN
 
 

@@ -10,7 +10,7 @@ import pytest
 
 import lavinmq
 import shipped
-from harness import RAFTCTL, Cluster, wait_until
+from harness import RAFTCTL, SEED, Cluster, wait_until
 from lavinmq_rounds import SCENARIOS, Brokers, describe, run_rounds
 from maintenance import add_check, boot, maintain
 from proxy import behind_proxies, isolated
@@ -23,7 +23,7 @@ EMPTY = b"Content-Length: 2\r\n\r\n{}"
 def violations(scenarios, user="", options=None):
     """The scenarios mostly wait for leases, so several run at the same time."""
     def run(scenario):
-        outcome = run_rounds(Cluster(3, name="lavinmq", api=True, options=options), scenario, 1, seed=1, user=user)
+        outcome = run_rounds(Cluster(3, name="lavinmq", api=True, options=options), scenario, 1, seed=SEED, user=user)
         print(f"{scenario}: {describe([outcome])}")
         return [f"{scenario}: {text}" for text in outcome.violations]
     with ThreadPoolExecutor(4) as threads:
@@ -67,7 +67,7 @@ def remove(cluster, node):
 
 @contextlib.contextmanager
 def serving(cluster, **options):
-    brokers = Brokers(cluster.formed(), "", seed=1, **options)
+    brokers = Brokers(cluster.formed(), "", seed=SEED, **options)
     try:
         assert brokers.recover() == 0
         yield brokers

@@ -5,6 +5,7 @@ import time
 import pytest
 
 from calm_holder import Calm
+from harness import SEED
 from lan import ip
 from service_clients import Health
 from service_hosts import ADDRESS, FLOATING, cut_off_and_killed
@@ -16,7 +17,7 @@ def test_clients_follow_the_holder(make_cluster):
     if reason := why_unavailable():
         pytest.skip(reason)
     names = [name for name, event in EVENTS.items() if event.command] + ["the program is killed", "the host is cut off"]
-    with Rounds(make_cluster(3), seed=1) as rounds:
+    with Rounds(make_cluster(3), seed=SEED) as rounds:
         print(rounds.run(names).summary())
 
         other = rounds.machines[rounds.settle()[0].host % 3 + 1].host
@@ -35,7 +36,7 @@ def test_clients_follow_the_holder(make_cluster):
 def test_clients_follow_on_a_switch_that_answers(make_cluster):
     if reason := why_unavailable():
         pytest.skip(reason)
-    rounds = StandbyRounds(make_cluster(3), seed=1)
+    rounds = StandbyRounds(make_cluster(3), seed=SEED)
     rounds.switch_answers = True
     with rounds:
         print(rounds.run([f"{RESTART} | healthy"]).summary())
@@ -45,7 +46,7 @@ def test_clients_follow_on_a_switch_that_answers(make_cluster):
 def test_clients_pass_a_broken_standby(make_cluster):
     if reason := why_unavailable():
         pytest.skip(reason)
-    with StandbyRounds(make_cluster(3), seed=1) as rounds:
+    with StandbyRounds(make_cluster(3), seed=SEED) as rounds:
         print(rounds.run([f"{RESTART} | {BROKEN}"]).summary())
 
         with pytest.raises(AssertionError, match="the broken standby n. got an address"):
@@ -60,7 +61,7 @@ def test_clients_pass_a_broken_standby(make_cluster):
 def test_a_silent_holder_is_reported_and_does_not_answer(make_cluster):
     if reason := why_unavailable():
         pytest.skip(reason)
-    with Calm(make_cluster(3), seed=1, ttl_s=2) as calm:
+    with Calm(make_cluster(3), seed=SEED, ttl_s=2) as calm:
         with calm.fault("silence"), cut_off_and_killed(calm.machines[calm.holder], None):
             calm.until(lambda: calm.copies.starts()[1:], "another copy starts")
             now = time.monotonic()

@@ -244,7 +244,7 @@ class FirewallRounds:
 
     def start_clients(self, stack):
         self.cluster[1].ok("put", "k", "v")
-        setting = clients.Setting(self.history, lambda: self.cluster.nodes, patience_s=30, pace_s=PACE_S)
+        setting = clients.Setting(self.history, lambda: self.cluster.nodes, self.random, patience_s=30, pace_s=PACE_S)
         stack.enter_context(clients.running([clients.Claimant(setting, slot) for slot, _ in enumerate(self.cluster)]))
         threads = [threading.Thread(target=self.register.repeat, args=(request, node), daemon=True)
                    for node in self.cluster for request in (self.register.read, self.register.write)]

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"math/rand"
+	"os"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -118,9 +119,11 @@ func transfer(client *clientv3.Client) func() {
 		check(sum == 0, "the accounts have the sum %d", sum)
 		return nil
 	}
+	seed := must(strconv.ParseInt(os.Getenv("RAFTD_TEST_SEED"), 10, 64))
 	for i := 1; i <= 3; i++ {
+		chance := rand.New(rand.NewSource(seed + int64(i)))
 		repeat(fmt.Sprintf("STM %d", i), 30*time.Millisecond, func() {
-			from, amount := rand.Intn(accounts), rand.Int63n(100)
+			from, amount := chance.Intn(accounts), chance.Int63n(100)
 			_, err := concurrency.NewSTM(client, func(stm concurrency.STM) error {
 				audit(stm)
 				add(stm, account(from), -amount)

@@ -30,6 +30,7 @@ class Setting(NamedTuple):
     """What all clients of a history share."""
     history: History
     nodes: Callable[[], list[Node]]  # that serve clients now
+    seeds: random.Random  # each client draws its seed from it
     patience_s: float                              # for an answer
     value_size: int = 0
     pace_s: float = PACE_S
@@ -43,6 +44,7 @@ class Client(threading.Thread, abc.ABC):
     def __init__(self, setting: Setting, *kinds: type[Entrance], slot: int | None = None) -> None:
         super().__init__(name=f"{type(self).__name__.lower()}{next(self.numbers)}", daemon=True)
         self.setting, self.history, self.kinds, self.slot = setting, setting.history, kinds, slot
+        self.random = random.Random(setting.seeds.random())
         self.stopping = threading.Event()
         self.entrance: Entrance | None = None
         self.bug = ""
@@ -55,7 +57,7 @@ class Client(threading.Thread, abc.ABC):
             while self.rest(self.setting.pace_s):
                 with self.attempt():
                     self.step()
-                if random.random() < MOVE_SHARE:
+                if self.random.random() < MOVE_SHARE:
                     self.disconnect()
         except Exception:
             self.bug = f"{self.name}: {traceback.format_exc()}"
@@ -63,15 +65,15 @@ class Client(threading.Thread, abc.ABC):
 
     def rest(self, seconds: float = PACE_S) -> bool:
         """False if the client has to stop."""
-        return not self.stopping.wait(random.uniform(0, 2 * seconds))
+        return not self.stopping.wait(self.random.uniform(0, 2 * seconds))
 
     def connected(self) -> Entrance:
         if not self.entrance:
-            kind = random.choice(self.kinds)
+            kind = self.random.choice(self.kinds)
             nodes = self.setting.nodes() if self.slot is None else self.setting.nodes()[self.slot:][:1]
             if not nodes:
                 raise ConnectionError("no node serves this client")
-            self.entrance = kind(random.choice(nodes), self.setting.patience_s)
+            self.entrance = kind(self.random.choice(nodes), self.setting.patience_s)
         return self.entrance
 
     def disconnect(self) -> None:
@@ -94,7 +96,7 @@ class Reader(Client):
     """A writer soon waits on a node that is cut off. A reader continues to ask it."""
 
     def any_key(self) -> str:
-        return f"{self.history.prefix}{random.randrange(KEYS)}"
+        return f"{self.history.prefix}{self.random.randrange(KEYS)}"
 
     def perform(self, kind: str, key: str, value: str | None = None, expected: int | None = None) -> Answer:
         entrance = self.connected()
@@ -120,18 +122,19 @@ class Writer(Reader):
     values = itertools.count(1)
 
     def put(self, key: str, expected: int | None = None) -> Answer:
-        size = random.choice(LARGE_SIZES) if random.random() < self.setting.large_share else self.setting.value_size
+        is_large = self.random.random() < self.setting.large_share
+        size = self.random.choice(LARGE_SIZES) if is_large else self.setting.value_size
         return self.perform("put", key, f"v{next(self.values)}".ljust(size, PADDING), expected)
 
     def step(self) -> None:
-        key, choice = self.any_key(), random.random()
+        key, choice = self.any_key(), self.random.random()
         if choice < 0.45:
             self.put(key)
         elif choice < 0.6:
             self.perform("delete", key)
         else:
             read = self.perform("get", key)
-            if random.random() < 0.5:  # so that another write often comes between
+            if self.random.random() < 0.5:  # so that another write often comes between
                 self.rest()
             self.put(key, read.mod_revision if read.outcome == FOUND else 0)
 
@@ -155,7 +158,7 @@ class Watcher(Client):
         self.compactions = 0
 
     def follow(self, entrance: Entrance) -> None:
-        leave = now() + random.random()
+        leave = now() + self.random.random()
         for number, (changes, revision) in enumerate(entrance.watch(self.history.prefix, self.watch.upto)):
             self.watch.changes += changes
             self.watch.upto = max([self.watch.upto, revision, *(change.revision for change in changes)])
@@ -218,7 +221,7 @@ class Contestant(Client):
 
     def hold(self, fence: int) -> Tenure:
         tenure = Tenure(self.lock, f"{self.name} by {self.kinds[0].name} with lease {self.lease:x}", fence, now(), 0)
-        end = now() + random.uniform(0, self.hold_s)
+        end = now() + self.random.uniform(0, self.hold_s)
         while self.rest(self.hold_s / 20 + PACE_S / 2) and self.lease and now() < end:
             with self.about_lease():
                 self.renew()
@@ -231,7 +234,7 @@ class Contestant(Client):
         self.lease, self.valid_until = self.connected().grant(), 0
         if fence := self.acquire():
             tenure = self.hold(fence)
-            if not self.lease or self.dies and random.random() < 0.4:
+            if not self.lease or self.dies and self.random.random() < 0.4:
                 return
             tenure.ended = min(tenure.ended, now())
         while self.lease:
@@ -258,7 +261,7 @@ class Claimant(Client):
 
     def claim(self, entrance: Socket) -> tuple[int, int]:
         """The fence, and the milliseconds; 0 if there is no claim."""
-        if path := random.choice([None, None, "/v1/leader", "/health/leader"]):
+        if path := self.random.choice([None, None, "/v1/leader", "/health/leader"]):
             self.http = self.http or UnixHTTPConnection(entrance.node.http_sock, entrance.seconds)
             self.http.request("GET", path)
             text = self.http.getresponse().read().decode()

@@ -46,7 +46,7 @@ def growth(samples: list[Sample]) -> list[str]:
 
 
 def endure(seed: int, minutes: float, tell: Callable[[str], None]) -> Result:
-    run, chance = Run(Layout(short_log=False, tls=True), Programs()), random.Random(seed)
+    run, chance = Run(Layout(short_log=False, tls=True), Programs(), seed), random.Random(seed)
     hosts, result = run.hosts, run.result
     samples: list[Sample] = []
 

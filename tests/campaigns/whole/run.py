@@ -11,7 +11,7 @@ import time
 import traceback
 from collections.abc import Callable, Iterable
 
-from harness import wait_until
+from harness import SEED, wait_until
 from inject import strace_works
 from shaped import can_make_namespaces
 
@@ -54,7 +54,8 @@ def shortages(counts: Counts) -> list[str]:
 
 
 class Run:
-    def __init__(self, layout: Layout, programs: Programs) -> None:
+    def __init__(self, layout: Layout, programs: Programs, seed: int = SEED) -> None:
+        self.seeds = random.Random(seed)
         self.hosts = Hosts(layout, programs)
         self.supervised = Supervised(self.hosts)
         self.applications = Applications(self.hosts)
@@ -116,7 +117,7 @@ class Run:
         hosts = self.hosts
         self.result.counts += hosts.history.counts
         history = hosts.history = hosts.history.successor(prefix, hosts.wait_for_write(hosts.members))
-        setting = clients.Setting(history, lambda: hosts.serving, hosts.patience_s, value_size,
+        setting = clients.Setting(history, lambda: hosts.serving, self.seeds, hosts.patience_s, value_size,
                                   large_share=hosts.layout.large_share)
         watchers = [clients.Watcher(setting, kind) for kind in ENTRANCES]
         with clients.running([*watchers]):
@@ -178,5 +179,5 @@ class Run:
 
 
 def attack(plan: Plan, programs: Programs = Programs()) -> Result:
-    run = Run(plan.layout, programs)
+    run = Run(plan.layout, programs, sum(fault.seed for faults in plan.rounds for fault in faults))
     return run.perform(lambda: run.record("keys/", plan.rounds))

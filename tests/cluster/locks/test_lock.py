@@ -14,7 +14,7 @@ import lock_rounds
 import pytest
 from exec_jobs import FAILED, LOST, NOT_FOUND, NOT_RUNNABLE, STUBBORN, WAITED, Scanner, comm, give_up, run as run_exec
 from gateway import Client, b64
-from harness import CALM, RAFTCTL, Conversation, as_nobody, wait_until
+from harness import CALM, RAFTCTL, SEED, Conversation, as_nobody, wait_until
 from lock_jobs import LONG, ONCE, finish, holding, leases, run, waiting
 from proxy import behind_proxies, isolated
 from releases import leader_at_level_1, use_build
@@ -394,4 +394,4 @@ def test_all_clients_notice_changes_after_an_isolation(make_cluster, start, requ
 @pytest.mark.timed
 def test_lock_rounds(make_cluster):
     """scripts/soak runs more."""
-    print(lock_rounds.Rounds(make_cluster(3), seed=1).run(6).summary())
+    print(lock_rounds.Rounds(make_cluster(3), seed=SEED).run(6).summary())

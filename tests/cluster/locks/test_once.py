@@ -7,7 +7,7 @@ import subprocess
 import once_rounds
 import pytest
 from admin_socket import relayed
-from harness import wait_until
+from harness import SEED, wait_until
 from lock_jobs import until_file
 from offline import restored
 from timers import DAY, MONDAY, Timer
@@ -30,7 +30,7 @@ def descriptors(pid):
 
 
 def test_once_rounds(make_cluster):
-    print(once_rounds.Rounds(make_cluster(3), seed=1).run(9).summary())
+    print(once_rounds.Rounds(make_cluster(3), seed=SEED).run(9).summary())
 
 
 @pytest.mark.smoke

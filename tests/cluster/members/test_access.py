@@ -1,6 +1,7 @@
 """Permissions on the admin socket, and its limits."""
 import json
 import os
+import random
 import shutil
 import socket
 import struct
@@ -9,7 +10,7 @@ import harness
 import pytest
 from admin_socket import frame
 from cost import MEMORY_FACTOR, shorten_quarantine
-from harness import SLOWDOWN, as_nobody, wait_until
+from harness import SEED, SLOWDOWN, as_nobody, wait_until
 from peer import is_closed
 from timing import Stopwatch
 
@@ -120,12 +121,12 @@ def test_garbage_closes_that_connection_only(single, data):
 
 
 def test_random_garbage(single):
-    node = single[1]
+    node, rng = single[1], random.Random(SEED)
     rss = node.status()["process"]["rss_bytes"]
     for _ in range(200):
         with connect(node) as s:
             try:
-                s.sendall(os.urandom(5000))
+                s.sendall(rng.randbytes(5000))
                 s.shutdown(socket.SHUT_WR)
             except OSError:
                 continue

@@ -5,6 +5,7 @@ import shutil
 
 import pytest
 from exec_jobs import Exec
+from harness import SEED
 from whole import applications
 from whole.checks import CHECKS, judge
 from whole.endurance import growth
@@ -158,7 +159,7 @@ def test_seeds_repeat_and_reach_each_fault():
 def test_one_short_run():
     if reason := why_unavailable():
         pytest.skip(reason)
-    chance, pairs = random.Random(1), [("leader alone", "kill"), ("replace", "freeze"), ("raftctl killed", "halves")]
+    chance, pairs = random.Random(SEED), [("leader alone", "kill"), ("replace", "freeze"), ("raftctl killed", "halves")]
     result = attack(Plan(Layout(election_timeout_ms=300), [round_of(chance, *pair) for pair in pairs]))
     assert not result.found, "\n".join([*result.found.values(), f"the history and the logs: {result.kept}"])
     assert all(result.counts["faults", name] for name in itertools.chain(*pairs)), result.lacks

@@ -28,7 +28,7 @@ import uuid
 import pytest
 from certs import Certs
 from cost import MIB, Cost, cpu_share
-from harness import CALM, SLOWDOWN, Cluster, Node, patience, wait_until
+from harness import CALM, SEED, SLOWDOWN, Cluster, Node, patience, wait_until
 from load import Load
 from peer import (CHANGE, FORWARD, HELLO, HELLO_S, PROGRESS, PROGRESS_ASK, RAFT, closed_at_once, cluster_id, connect,
                   frame, frame_head, greeted, hello, is_closed, message, raw_frame, send, store_of, varint)
@@ -210,9 +210,7 @@ def test_the_longest_frame_comes_slowly(impostor):
 # ---- Random and changed bytes ----
 
 def test_random_bytes(steady):
-    seed = random.randrange(1 << 32)
-    print(f"\nseed {seed}")
-    rng = random.Random(seed)
+    rng = random.Random(SEED)
     with Cost(steady.nodes):
         for i in range(150):
             for node in steady:
@@ -261,8 +259,7 @@ NOTICED_S = {"proxied-plain": 10, "proxied-tls": 15}
 @pytest.mark.parametrize("kind", NOTICED_S)
 def test_changed_bytes(stand, kind):
     cluster, proxies = stand(kind).cluster, stand(kind).proxies
-    seed = random.randrange(1 << 32)
-    rng = random.Random(seed)
+    rng = random.Random(SEED)
     with writers(cluster.nodes) as load:
         for change in (flip, cut, insert, flip) * 4:
             for proxy in proxies.values():

@@ -1,10 +1,10 @@
 """Keys and values, as users and scripts see them, on the leader and through followers."""
 import base64
-import os
+import random
 import re
 
 import pytest
-from harness import CALM
+from harness import CALM, SEED
 
 VALUE_MAX = 1024 * 1024
 KEY_MAX = 4096
@@ -93,7 +93,7 @@ def test_list_beyond_one_reply(single):
 
 @pytest.mark.parametrize("value, is_text", [
     (b"", True), (b"\0", True), (bytes(range(256)), False), (b"\xff\xfe", False), (b"\xed\xa0\x80", False),
-    ("grün ✓".encode(), True), (b"line\nline\n", True), (b"\xff" + os.urandom(100_000), False)],
+    ("grün ✓".encode(), True), (b"line\nline\n", True), (b"\xff" + random.Random(SEED).randbytes(100_000), False)],
     ids=["empty", "nul", "all", "not_utf8", "surrogate", "utf8", "lines", "random"])
 def test_values_of_any_bytes(single, value, is_text):
     node = single[1]
@@ -115,7 +115,7 @@ def test_stale_get_answers_from_this_node(trio):
 
 
 def test_largest_value_and_longest_key(node):
-    key, value = "k" * KEY_MAX, os.urandom(VALUE_MAX)
+    key, value = "k" * KEY_MAX, random.Random(SEED).randbytes(VALUE_MAX)
     node.ok("put", key, "-", stdin=value)
     assert node.run("get", key).stdout == value
     assert node.ok("del", key)["deleted"] == 1

@@ -1,12 +1,11 @@
 """Unknown processes on the peer port: raftd closes their connections, they cost little, and the
 cluster keeps working."""
-import os
 import random
 import struct
 
 import pytest
 from cost import MEMORY_FACTOR
-from harness import SLOWDOWN
+from harness import SEED, SLOWDOWN
 from peer import (BINDINGS, CLUSTER, CLUSTER_NAME, EMPTY, FORWARD, HELLO, ID, MEMBER_LIST, PROGRESS_ASK, RAFT, REFUSAL,
                   URI, closed_at_once, cluster_id, connect, frame, frame_head, greeted, hello, is_closed, raw_frame,
                   send, store_of, unsummed)
@@ -31,13 +30,13 @@ def test_garbage_is_closed(steady, name):
 
 
 def test_garbage_while_there_is_load(steady):
-    rng = random.Random(11)
+    rng = random.Random(SEED)
     with steady[2].batch() as batch:
         for i in range(200):
             batch.send(f"put k{i} v")
             if i % 4 == 0:
                 with connect(steady[1 + i % 3]) as s:
-                    send(s, rng.choice(list(GARBAGE.values())) + os.urandom(100))
+                    send(s, rng.choice(list(GARBAGE.values())) + rng.randbytes(100))
         for _ in range(200):
             assert "revision" in batch.line(20)
 

@@ -14,7 +14,7 @@ import pytest
 from api_port import contestant, dial, grant, request, stored, until_metric
 from cost import MIB, Cost, cpu_share
 from gateway import Client, b64, failure, named, watching
-from harness import CALM, SLOWDOWN, wait_until
+from harness import CALM, SEED, SLOWDOWN, wait_until
 from peer import is_closed, send
 from raw_sockets import cut, flip, has_ended, insert, read_all, status_of
 from views import metrics
@@ -183,9 +183,7 @@ def test_absurd_lengths(api_node):
 
 
 def test_changed_bytes_and_clients_that_leave(api_node):
-    seed = int(os.environ.get("RAFTD_TEST_SEED", random.randrange(1 << 32)))
-    print(f"\nRAFTD_TEST_SEED={seed}")
-    rng = random.Random(seed)
+    rng = random.Random(SEED)
     body = named("e/1", name=b64("e"), ID=1, TTL=99, create_request=named("e/1"), **txn("put", [named("e/1")]))
     paths = "kv/put kv/txn kv/deleterange watch lease/grant lease/revoke lease/keepalive lock/lock election/observe"
     with Cost([api_node]):

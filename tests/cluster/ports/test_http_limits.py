@@ -10,7 +10,7 @@ import time
 
 import pytest
 from cost import KEPT_BY_SANITIZER, MIB, anonymous_bytes, descriptors
-from harness import ROOT, SLOWDOWN, WITH_PARENT, patience, wait_until
+from harness import ROOT, SEED, SLOWDOWN, WITH_PARENT, patience, wait_until
 from load import Load
 from peer import send
 from raw_sockets import read_all, reset, status_of
@@ -224,9 +224,7 @@ def test_five_hundred_that_ask_as_fast_as_they_can(leader):
 
 
 def test_random_bytes(leader):
-    seed = random.randrange(1 << 32)
-    print(f"\nseed {seed}")
-    source = random.Random(seed)
+    source = random.Random(SEED)
     pieces = [b"GET ", b"/livez", b"/v1/watch", b"/v1/leader?wait=1s&after=", b" HTTP/1.1", b"\r\n",
               b"\r\n\r\n", b"\n", b"Transfer-Encoding: chunked", b"Content-Length: 0", b"Expect: "
               b"100-continue", b"Connection: close", b"0\r\n", b"5\r\n", b"\0", b"%00", b":", b" "]

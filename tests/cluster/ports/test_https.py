@@ -14,7 +14,7 @@ import pytest
 from certs import Certs, secured
 from cost import HAS_SANITIZER, anonymous_bytes, descriptors
 from example_sidecars import Python, Shell
-from harness import CALM, EXIT_CONFIG, RAFTD, SLOWDOWN, wait_until
+from harness import CALM, EXIT_CONFIG, RAFTD, SEED, SLOWDOWN, wait_until
 from load import Load
 from needs import needs_program
 from raw_sockets import reset
@@ -305,9 +305,7 @@ def test_a_name_that_some_clients_refuse_is_named(make_cluster, tmp_path, https)
 # ---- Clients that attack the leader ----
 
 def say_nonsense(node):
-    seed = random.randrange(1 << 32)
-    print(f"\nseed {seed}")
-    source, hello = random.Random(seed), client_hello()
+    source, hello = random.Random(SEED), client_hello()
     for i in range(300):
         data = bytearray(hello if i % 3 else source.randbytes(source.randrange(4000)))
         if i % 3:

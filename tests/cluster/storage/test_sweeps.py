@@ -11,7 +11,7 @@ import power_cuts
 import pytest
 import sweep
 from error_sweep import ErrorSweep
-from harness import Batch, wait_until
+from harness import SEED, Batch, wait_until
 from kill_sweep import KillSweep
 from needs import needs_strace
 from writers import Rounds
@@ -28,7 +28,7 @@ from writers import Rounds
 def test_sweep(kind, phases, points):
     run = kind(print)
     try:
-        print(run.run(phases, points, seed=1).summary())
+        print(run.run(phases, points, seed=SEED).summary())
         run.close()
     except BaseException:
         run.keep = True
@@ -80,7 +80,7 @@ needs_disks = pytest.mark.skipif(not power_cuts.can_mount(), reason="no loop dev
 
 
 def cut_power(*words):
-    done = subprocess.run([sys.executable, power_cuts.__file__, "--nodes", "1", "--seed", "1", *words],
+    done = subprocess.run([sys.executable, power_cuts.__file__, "--nodes", "1", *words],
                           check=False, capture_output=True, text=True)
     print(done.stdout, done.stderr)
     return done
@@ -88,7 +88,7 @@ def cut_power(*words):
 
 @needs_disks
 def test_power_cuts():
-    assert cut_power("--rounds", "3", "--small").returncode == 0
+    assert cut_power("--seed", str(SEED), "--rounds", "3", "--small").returncode == 0
 
 
 LIE = """
@@ -109,7 +109,7 @@ int fdatasync(int fd)
 def test_power_cuts_find_a_sync_that_lies(tmp_path, threads):
     (tmp_path / "lie.c").write_text(LIE.replace("THREADS", f'"{threads}"'))
     subprocess.run(["cc", "-shared", "-fPIC", "-o", "lie.so", "lie.c"], cwd=tmp_path, check=True)
-    done = cut_power("--rounds", "10", "--preload", tmp_path / "lie.so")
+    done = cut_power("--seed", "1", "--rounds", "10", "--preload", tmp_path / "lie.so")
     assert done.returncode == 1 and "power_cuts: FAILED" in done.stdout
     assert "FAILED: could not tell" not in done.stdout
     shutil.rmtree(re.search(r"the cluster is in (.*)", done.stdout).group(1))
@@ -120,6 +120,6 @@ def test_power_cuts_find_a_sync_that_lies(tmp_path, threads):
                                            pytest.param(True, 5, marks=needs_strace)])
 def test_bit_flips(make_cluster, killed, cases):
     cluster = make_cluster(1, options=bit_flips.OPTIONS)
-    run = bit_flips.run_bit_flips(cluster, range(cases), 1, print, killed)
+    run = bit_flips.run_bit_flips(cluster, range(cases), SEED, print, killed)
     print(run.summary())
     assert run.outcomes.total() == cases
