@@ -1,5 +1,5 @@
 """The scripts that name the host which has to start first. A directory stands for each host, and a script for ssh.
-`scripts/test-planned recovery` runs them on hosts, with Patroni."""
+tests/systemd/test_planned.py runs them on hosts, with Patroni."""
 import json
 import os
 import pathlib
@@ -14,7 +14,8 @@ import pytest
 
 import shipped
 from databases import LEADER_KEY, eventually, oldest_python, programs
-from harness import RAFTCTL, as_nobody, free_address, free_ports
+from harness import RAFTCTL, free_address, free_ports
+from nobody import as_nobody
 
 SSH = """#!/bin/sh
 [ -d "$HOSTS/$1" ] || { echo "ssh: connect to host $1: No route to host" >&2; exit 255; }

@@ -12,7 +12,8 @@ import tempfile
 from collections.abc import Callable, Iterator
 
 from gateway import FAILURES, Client, Json
-from harness import SLOWDOWN, Found, as_nobody, free_address, free_ports, wait_until
+from harness import SLOWDOWN, Found, free_address, free_ports, wait_until
+from nobody import as_nobody
 
 LEADER_KEY = "/service/test/leader"
 SECONDS = 180  # for any step

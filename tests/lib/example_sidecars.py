@@ -9,7 +9,7 @@ import threading
 import time
 
 import shipped
-from harness import BUILD, WITH_PARENT, patience
+from harness import BUILD, WITH_PARENT, timeout_for
 
 EXAMPLES = shipped.example()
 
@@ -37,8 +37,8 @@ class Program:
 
     def close(self):
         self.process.terminate()
-        self.process.wait(patience(20))
-        self.reader.join(patience(20))
+        self.process.wait(timeout_for(20))
+        self.reader.join(timeout_for(20))
         self.process.stdout.close()
 
 

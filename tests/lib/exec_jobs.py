@@ -10,7 +10,7 @@ import uuid
 from typing import NamedTuple
 
 import harness
-from harness import patience, wait_until
+from harness import timeout_for, wait_until
 from views import leader_of
 
 STUBBORN = ("sh", "-c", "trap '' TERM; sleep 1d & sleep 1d")
@@ -161,7 +161,7 @@ class Exec:
             now = time.monotonic()
             stalled += max(0, now - last - LOOK_S)
             last = now
-            if now - began > patience(seconds):
+            if now - began > timeout_for(seconds):
                 raise AssertionError(f"of the command is left, after {now - began:.1f} s: {self.commands()}")
         stalled += max(0, time.monotonic() - last - LOOK_S)
         return time.monotonic() - began - stalled
@@ -178,7 +178,7 @@ class Exec:
 
     def wait(self, seconds=10):
         """Its exit status; negative: the signal that ended it."""
-        status = self.process.wait(patience(seconds))
+        status = self.process.wait(timeout_for(seconds))
         self.node.cluster.check_text("raftctl exec", self.err_path.read_bytes())
         return status
 

@@ -8,7 +8,7 @@ import itertools
 import threading
 import time
 
-from harness import SLOWDOWN, patience, wait_until
+from harness import SLOWDOWN, timeout_for, wait_until
 
 ELSEWHERE = {"unreachable", "removed", "unconfigured"}
 
@@ -74,7 +74,7 @@ class Client(threading.Thread):
         try:
             answer = self.batch.ask(line, seconds=40) if self.batch else None
         except (AssertionError, BrokenPipeError):
-            if not self.fresh or self.batch.process.wait(patience(10)) != 3:
+            if not self.fresh or self.batch.process.wait(timeout_for(10)) != 3:
                 raise
             answer = None
         self.fresh = False

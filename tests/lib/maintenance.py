@@ -7,7 +7,7 @@ import signal
 import subprocess
 
 import shipped
-from harness import RAFTCTL, patience, wait_until
+from harness import RAFTCTL, timeout_for, wait_until
 
 KEY = "raftd-maintenance"
 SHORT_PROOF = "200ms"  # for which a next copy has to last
@@ -99,7 +99,7 @@ class Command:
     def kill(self) -> None:
         if self.process.poll() is None:
             os.killpg(self.process.pid, signal.SIGKILL)
-            self.process.wait(patience(10))
+            self.process.wait(timeout_for(10))
 
 
 def maintain(node, *words, proof: str = SHORT_PROOF) -> Command:

@@ -1,20 +1,20 @@
 """A test either checks an order of events, or has the marker `timed`. This module is also a plugin of pytest.
 
-A test without the marker has to pass on a busy machine. So each of its deadlines is at least PATIENCE_S, and it sets no
-upper bound on a duration. A timed test, a campaign and a benchmark keep the deadlines that they state."""
+A test without the marker has to pass on a busy machine. So each of its deadlines is at least LONG_WAIT_S, and it sets
+no upper bound on a duration. A timed test, a campaign and a benchmark keep the deadlines that they state."""
 import time
 from typing import Any
 
 import harness
 
 # A timeout that must not end a wait has to be longer than this. The 90 s of a planned stop are.
-PATIENCE_S = 60
+LONG_WAIT_S = 60
 DIRECTORIES = [harness.ROOT / "tests" / name for name in ("cluster", "apps", "release")]
 
 
 def pytest_runtest_protocol(item: Any) -> None:
-    is_patient = not item.get_closest_marker("timed") and any(map(item.path.resolve().is_relative_to, DIRECTORIES))
-    harness.shortest_deadline_s = PATIENCE_S if is_patient else 0
+    waits_long = not item.get_closest_marker("timed") and any(map(item.path.resolve().is_relative_to, DIRECTORIES))
+    harness.shortest_deadline_s = LONG_WAIT_S if waits_long else 0
 
 
 def require_timed() -> None:

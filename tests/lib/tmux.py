@@ -4,7 +4,7 @@ import pathlib
 import re
 import subprocess
 
-from harness import SLOWDOWN, WITH_PARENT, patience, wait_until
+from harness import SLOWDOWN, WITH_PARENT, timeout_for, wait_until
 
 
 class Terminal:
@@ -21,7 +21,7 @@ class Terminal:
 
     def close(self) -> None:
         self.server.terminate()
-        self.server.wait(patience(20))
+        self.server.wait(timeout_for(20))
 
     def run(self, *words: object) -> subprocess.CompletedProcess[str]:
         return subprocess.run([*self.words, "-N", *map(str, words)], env=self.env, capture_output=True,

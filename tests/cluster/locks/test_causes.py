@@ -6,10 +6,11 @@ import signal
 
 import pytest
 from exec_jobs import FAILED, Exec
-from harness import CALM, as_nobody, wait_until
+from harness import CALM, wait_until
 from lock_jobs import holding, waiting
 from maintenance import maintain
 from needs import needs_cgroups, needs_namespaces
+from nobody import as_nobody
 from problems import await_problem, past
 from releases import change_to
 from restarted import Unit

@@ -6,10 +6,11 @@ import subprocess
 import pytest
 from api_v1 import send
 from gateway import Client
-from harness import AFTER_WRITES, CALM, RAFTCTL, SLOWDOWN, as_nobody, wait_until
+from harness import AFTER_WRITES, CALM, RAFTCTL, SLOWDOWN, wait_until
 from inject import Attached
 from lock_jobs import LONG, holding, until_file, waiting
 from needs import needs_strace
+from nobody import as_nobody
 from offline import recover, reset, restored
 from service_manager import Manager
 from viewing import STUCK, noted

@@ -10,7 +10,7 @@ import time
 import pytest
 from exec_jobs import (FAILED, LOST, NOT_FOUND, NOT_RUNNABLE, STUBBORN, WAITED, Exec, Scanner, comm, give_up, run,
                        told_of)
-from harness import CALM, SLOWDOWN, patience, process_state, wait_until
+from harness import CALM, SLOWDOWN, timeout_for, process_state, wait_until
 from timing import Stopwatch, require_timed
 
 T_S = 3  # raft.election_timeout: the load of the machine does not end a lease early
@@ -103,7 +103,7 @@ def test_the_command_gets_its_arguments_unchanged(single):
 
 def test_input_and_output_pass_through(single):
     with Exec(single[1], "cat", stdin=subprocess.PIPE, stdout=subprocess.PIPE) as job:
-        out, _ = job.process.communicate(b"x" * (1 << 20), timeout=patience(20))
+        out, _ = job.process.communicate(b"x" * (1 << 20), timeout=timeout_for(20))
         assert out == b"x" * (1 << 20) and job.wait() == 0
 
 

@@ -6,7 +6,8 @@ import signal
 
 import pytest
 from exec_jobs import LOST, WAITED, Exec, give_up, told_of
-from harness import RAFTCTL, as_nobody, wait_until
+from harness import RAFTCTL, wait_until
+from nobody import as_nobody
 from views import leader_of
 
 WAITS = "waiting until its name is free: another exec --name app of this user runs on this host"

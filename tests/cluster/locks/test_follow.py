@@ -6,7 +6,7 @@ import signal
 import subprocess
 
 import pytest
-from harness import CALM, patience, wait_until
+from harness import CALM, timeout_for, wait_until
 
 NAMES = ["EVENT", "STATE", "IS_LEADER", "LEADER_ID", "LEADER_ADDRESS", "LEADER_URI", "TERM", "FENCE"]
 # Appends its environment and input to `runs`, as one line in one write. The commands {before} run
@@ -64,7 +64,7 @@ class Follow:
 
     def end(self, number=signal.SIGTERM, seconds=10):
         self.process.send_signal(number)
-        status = self.process.wait(patience(seconds))
+        status = self.process.wait(timeout_for(seconds))
         self.node.cluster.check_text("raftctl follow", self.stderr.read_bytes())
         return status
 
@@ -205,7 +205,7 @@ def test_a_path_that_is_not_a_hook(single, follow):
         if mode:
             one.hook(mode=mode)
         one.start()
-        assert one.process.wait(patience(10)) == 2
+        assert one.process.wait(timeout_for(10)) == 2
         assert words in one.said() and "Usage: raftctl follow --hook" in one.said()
 
 
@@ -267,7 +267,7 @@ def test_signal_waits_for_the_hook(single, follow):
     with pytest.raises(subprocess.TimeoutExpired):
         one.process.wait(0.3)
     (one.dir / "go").touch()
-    assert one.process.wait(patience(10)) == 0 and (one.dir / "done").exists()
+    assert one.process.wait(timeout_for(10)) == 0 and (one.dir / "done").exists()
     assert one.said() == ""
 
 
@@ -309,4 +309,4 @@ def test_a_socket_path_that_is_too_long(single, follow):
     one = follow(single[1], "-s", "/tmp/" + "x" * 200)
     one.hook()
     one.start()
-    assert one.process.wait(patience(10)) == 2 and "the socket path has 205 bytes" in one.said()
+    assert one.process.wait(timeout_for(10)) == 2 and "the socket path has 205 bytes" in one.said()

@@ -4,9 +4,10 @@ import subprocess
 
 import pytest
 from exec_jobs import LOST, Exec
-from harness import as_nobody, patience, wait_until
+from harness import timeout_for, wait_until
 from lock_jobs import LONG, finish, holding
 from log_reader import Reader
+from nobody import as_nobody
 
 
 @pytest.fixture(name="full", params=["pipe", "socket"])
@@ -89,7 +90,7 @@ def test_once_ends_after_a_warning(single, full):
     def status(every):
         command = single[1].command("once", "job", "--every", every, as_json=False)
         return subprocess.run([*command, "--", "true"], stderr=full.write_fd, check=False,
-                              timeout=patience(10)).returncode
+                              timeout=timeout_for(10)).returncode
 
     assert (status("24h"), status("month")) == (0, 0)
 

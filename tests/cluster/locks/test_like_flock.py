@@ -8,7 +8,7 @@ import uuid
 
 import pytest
 from exec_jobs import FAILED, LOST, MARK, WAITED, Scanner, comm
-from harness import RAFTCTL, SLOWDOWN, Cluster, patience, process_state, wait_until
+from harness import RAFTCTL, SLOWDOWN, Cluster, timeout_for, process_state, wait_until
 from terminal import Terminal
 
 PROGRAMS = {
@@ -102,7 +102,7 @@ class Place:
 
     def run(self, script, tool="lock"):
         done = subprocess.run(["sh", "-c", script], stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                              start_new_session=True, timeout=patience(20), check=False, **self.popen(tool))
+                              start_new_session=True, timeout=timeout_for(20), check=False, **self.popen(tool))
         return done.returncode, done.stdout, done.stderr
 
     def terminal(self, *command, tool="lock"):

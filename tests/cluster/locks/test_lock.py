@@ -14,8 +14,9 @@ import lock_rounds
 import pytest
 from exec_jobs import FAILED, LOST, NOT_FOUND, NOT_RUNNABLE, STUBBORN, WAITED, Scanner, comm, give_up, run as run_exec
 from gateway import Client, b64
-from harness import CALM, RAFTCTL, SEED, Conversation, as_nobody, wait_until
+from harness import CALM, RAFTCTL, SEED, Conversation, wait_until
 from lock_jobs import LONG, ONCE, finish, holding, leases, run, waiting
+from nobody import as_nobody
 from proxy import behind_proxies, isolated
 from releases import leader_at_level_1, use_build
 from views import metrics

@@ -9,8 +9,9 @@ import sys
 
 import pytest
 from exec_jobs import Scanner, on_sigterm
-from harness import AFTER_WRITES, BUILD, CALM, RAFTCTL, as_nobody, wait_until
+from harness import AFTER_WRITES, BUILD, CALM, RAFTCTL, wait_until
 from lock_jobs import until_file
+from nobody import as_nobody
 from maintenance import (KEY, USUAL_PROOF, Command, add_check, boot, holder, is_drained, is_untouched, line, maintain,
                          record)
 from offline import recover, restored

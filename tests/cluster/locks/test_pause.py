@@ -6,8 +6,9 @@ import subprocess
 import pytest
 from exec_jobs import LOST
 from gateway import Client
-from harness import AFTER_WRITES, CALM, as_nobody, wait_until
+from harness import AFTER_WRITES, CALM, wait_until
 from lock_jobs import LONG, holding, until_file, waiting
+from nobody import as_nobody
 from offline import recover, restored
 from viewing import SERVICE, contend, noted
 from views import metrics, sample

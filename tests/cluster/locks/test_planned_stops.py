@@ -7,9 +7,10 @@ import signal
 import pytest
 from exec_jobs import LOST, Exec, on_sigterm, told_of
 from gateway import Client
-from harness import CALM, RAFTCTL, as_nobody, wait_until
+from harness import CALM, RAFTCTL, wait_until
 from lock_jobs import holding, until_file, waiting
 from maintenance import Command
+from nobody import as_nobody
 from views import leader_of
 
 # No shutdown_transfer_timeout, which CALM sets.

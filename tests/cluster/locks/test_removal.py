@@ -9,10 +9,11 @@ import pytest
 from admin_socket import relayed
 from exec_jobs import LOST, Exec
 from gateway import Client
-from harness import AFTER_WRITES, CALM, as_nobody, wait_until
+from harness import AFTER_WRITES, CALM, wait_until
 from lock_jobs import LONG, holding, leases, until_file, waiting
 from maintenance import Command
 from new_hosts import found, grow, host, run
+from nobody import as_nobody
 
 
 @pytest.fixture(name="three")

@@ -5,8 +5,9 @@ import subprocess
 
 import pytest
 from exec_jobs import FAILED, Exec
-from harness import RAFTCTL, as_nobody
+from harness import RAFTCTL
 from needs import needs_namespaces
+from nobody import as_nobody
 
 OVERRIDE = "add --unsupervised or set RAFTCTL_UNSUPERVISED=yes"
 SERVICE = ("--check", "true")

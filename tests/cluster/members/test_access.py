@@ -10,7 +10,8 @@ import harness
 import pytest
 from admin_socket import frame
 from cost import MEMORY_FACTOR, shorten_quarantine
-from harness import SEED, SLOWDOWN, as_nobody, wait_until
+from harness import SEED, SLOWDOWN, wait_until
+from nobody import as_nobody
 from peer import is_closed
 from timing import Stopwatch
 

@@ -3,9 +3,10 @@ import os
 import subprocess
 
 import pytest
-from harness import CALM, RAFTD, as_nobody, wait_until
+from harness import CALM, RAFTD, wait_until
 from inject import Attached
 from needs import needs_namespaces, needs_strace
+from nobody import as_nobody
 
 pytestmark = [needs_namespaces, pytest.mark.skipif(os.geteuid() != 0, reason="only root can change its user")]
 

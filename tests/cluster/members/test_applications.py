@@ -11,9 +11,10 @@ import subprocess
 
 import pytest
 from exec_jobs import LOST, Exec, announce, claims_expire, told_of
-from harness import CALM, RAFTCTL, as_nobody, new_network, wait_until
+from harness import CALM, RAFTCTL, new_network, wait_until
 from maintenance import Command
 from needs import needs_namespaces
+from nobody import as_nobody
 from proxy import behind_proxies
 from views import all_say, healthy, leader_of, metrics
 

@@ -28,7 +28,7 @@ import uuid
 import pytest
 from certs import Certs
 from cost import MIB, Cost, cpu_share
-from harness import CALM, SEED, SLOWDOWN, Cluster, Node, patience, wait_until
+from harness import CALM, SEED, SLOWDOWN, Cluster, Node, timeout_for, wait_until
 from load import Load
 from peer import (CHANGE, FORWARD, HELLO, HELLO_S, PROGRESS, PROGRESS_ASK, RAFT, closed_at_once, cluster_id, connect,
                   frame, frame_head, greeted, hello, is_closed, message, raw_frame, send, store_of, varint)
@@ -324,7 +324,7 @@ class Crowd(threading.Thread):
 
     def __exit__(self, *_):
         self.stopping.set()
-        self.join(patience(10))
+        self.join(timeout_for(10))
 
 
 def test_a_thousand_idle_connections(steady):
@@ -451,7 +451,7 @@ def test_descriptors_run_out(steady, port):
         share = cpu_share([leader], 2)
         other.ok("put", "k", port)  # existing links still work
         stopping.set()
-        worker.join(patience(20))
+        worker.join(timeout_for(20))
         assert other.status()["leader"]["id"] == leader.id and other.status()["term"] == term
         for s in held:
             s.close()

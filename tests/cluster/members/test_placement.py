@@ -8,8 +8,9 @@ import subprocess
 
 import pytest
 from exec_jobs import Exec, announce, claims_expire, told_of
-from harness import CALM, as_nobody, wait_until
+from harness import CALM, wait_until
 from maintenance import Command
+from nobody import as_nobody
 from problems import await_end, await_problem, listed
 from restarted import BROKEN, SOUND, Unit
 from small_disk import put_data_on

@@ -2,7 +2,8 @@
 import re
 
 import pytest
-from harness import as_nobody, wait_until
+from harness import wait_until
+from nobody import as_nobody
 from viewing import SERVICE, STUCK, noted
 
 WORDS = ["OK", "WARNING", "CRITICAL", "UNKNOWN"]

@@ -8,7 +8,7 @@ import time
 import pytest
 from admin_socket import AdminSocket
 from exec_jobs import Exec, claims_expire
-from harness import UnixHTTPConnection, patience, wait_until
+from harness import UnixHTTPConnection, timeout_for, wait_until
 from timing import Stopwatch
 from views import leader_of
 
@@ -90,7 +90,7 @@ def test_writes_and_watchers_do_not_delay_it(slow, watcher):
 
 def step_down_after_request(leader, path):
     """Returns true if the answer was a claim. The connection stays open until another node may act."""
-    with contextlib.closing(UnixHTTPConnection(leader.http_sock, patience(20))) as connection:
+    with contextlib.closing(UnixHTTPConnection(leader.http_sock, timeout_for(20))) as connection:
         connection.request("GET", path)
         response = connection.getresponse()
         text = (response.read1(4096) if path == "/v1/watch" else response.read()).decode()

@@ -4,7 +4,7 @@ import threading
 import time
 
 import pytest
-from harness import CALM, SLOWDOWN, Conversation, patience, wait_until
+from harness import CALM, SLOWDOWN, Conversation, timeout_for, wait_until
 
 
 def test_leader_is_the_same_everywhere(make_cluster):
@@ -136,7 +136,7 @@ def test_wait_begins_before_raftd(brisk):
     time.sleep(0.3)
     assert not answers, "raftctl still waits"
     node.start()
-    thread.join(patience(25))
+    thread.join(timeout_for(25))
     assert answers and answers[0].code == 0, answers
 
 
@@ -151,7 +151,7 @@ def test_wait_continues_when_raftd_restarts(brisk):
     node.start()
     wait_until(node.clients, 5, "raftctl is connected again")
     node.ok("transfer", node.id)
-    thread.join(patience(25))
+    thread.join(timeout_for(25))
     assert answers and answers[0].code == 0, answers
 
 
@@ -248,5 +248,5 @@ def test_bench_loses_its_daemon(trio):
     thread.start()
     wait_until(lambda: node.ok("list", "bench/")["kvs"], 10, "the writes have begun")
     node.kill()
-    thread.join(patience(15))
+    thread.join(timeout_for(15))
     assert answers and answers[0].code == 3 and answers[0].error == "unreachable"

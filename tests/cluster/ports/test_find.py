@@ -7,9 +7,10 @@ import subprocess
 import pytest
 from gateway import Client
 from exec_jobs import on_sigterm
-from harness import CALM, RAFTCTL, Conversation, as_nobody, new_network, wait_until
+from harness import CALM, RAFTCTL, Conversation, new_network, wait_until
 from lock_jobs import LONG, finish, holding, waiting
 from needs import needs_program
+from nobody import as_nobody
 from releases import node_at_level_1
 from views import metrics
 

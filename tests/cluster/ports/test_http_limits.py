@@ -10,7 +10,7 @@ import time
 
 import pytest
 from cost import KEPT_BY_SANITIZER, MIB, anonymous_bytes, descriptors
-from harness import ROOT, SEED, SLOWDOWN, WITH_PARENT, patience, wait_until
+from harness import ROOT, SEED, SLOWDOWN, WITH_PARENT, timeout_for, wait_until
 from load import Load
 from peer import send
 from raw_sockets import read_all, reset, status_of
@@ -67,7 +67,7 @@ def _leader(trio, request):
         watchman.start()
         yield leader
         watchman.stopping.set()
-        watchman.join(patience(10))
+        watchman.join(timeout_for(10))
     written = load.check([leader])
     status = leader.status()
     assert status["is_leader"] and status["term"] == term, "an election was forced"
@@ -275,7 +275,7 @@ class Streams:
 
     def __exit__(self, *_):
         self.process.stdin.close()
-        self.process.wait(patience(10))
+        self.process.wait(timeout_for(10))
         self.process.stdout.close()
 
 

@@ -6,9 +6,10 @@ import sys
 
 import pytest
 from admin_socket import frame
-from harness import CALM, as_nobody, wait_until
+from harness import CALM, wait_until
 from inject import NO_LEAK_CHECK, Attached
 from needs import needs_strace
+from nobody import as_nobody
 from viewing import changes, contend, viewers
 from views import leader_of
 

@@ -6,9 +6,10 @@ import shutil
 import signal
 
 import pytest
-from harness import RAFTCTL, as_nobody, wait_until
+from harness import RAFTCTL, wait_until
 from inject import has_ended
 from needs import needs_program
+from nobody import as_nobody
 from tmux import Terminal
 
 LIVE = (r"^health ", r"^q quit .*\n\Z")

@@ -7,7 +7,8 @@ import time
 import pytest
 import shipped
 from admin_socket import AdminSocket
-from harness import as_nobody, wait_until
+from harness import wait_until
+from nobody import as_nobody
 from problems import await_end, await_problem, codes
 
 

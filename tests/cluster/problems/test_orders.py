@@ -7,7 +7,8 @@ import re
 import pytest
 from admin_socket import AdminSocket, relayed
 from gateway import Client
-from harness import BUILD, CALM, as_nobody, wait_until
+from harness import BUILD, CALM, wait_until
+from nobody import as_nobody
 from viewing import SERVICE, noted
 from maintenance import maintain
 from new_hosts import found, grow

@@ -7,7 +7,8 @@ import stat
 import cgroups
 import pytest
 from exec_jobs import Exec, run
-from harness import CALM, RAFTD, as_nobody, wait_until
+from harness import CALM, RAFTD, wait_until
+from nobody import as_nobody
 
 URI = "amqp://10.0.0.1/?token=hunter2"
 JOURNALCTL = """#!/bin/sh

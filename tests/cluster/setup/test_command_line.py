@@ -8,7 +8,7 @@ import subprocess
 
 import pytest
 from admin_socket import AdminSocket
-from harness import EXIT_CONFIG, EXIT_USAGE, RAFTCTL, RAFTD, patience, wait_until
+from harness import EXIT_CONFIG, EXIT_USAGE, RAFTCTL, RAFTD, timeout_for, wait_until
 
 GOOD = """[node]
 id = 1
@@ -119,7 +119,7 @@ def test_signals_end_the_first_process_of_a_container(make_cluster, line, status
         wait_until(lambda: int(re.search(r"SigCgt:\t(\w+)", state.read_text())[1], 16) >> signal.SIGTERM - 1 & 1, 10,
                    "raftd has a handler")
         os.kill(first, signal.SIGTERM)
-        assert outer.wait(patience(10)) == status
+        assert outer.wait(timeout_for(10)) == status
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT, signal.SIGHUP])
@@ -135,7 +135,7 @@ def test_a_signal_during_the_start_of_follow_is_a_normal_stop(make_cluster, tmp_
         wait_until(lambda: waits_in.read_text().split()[1:2] == ["0x2"], 10, "raftctl writes its note")
         process.send_signal(number)
         pipe.read()
-        assert process.wait(patience(10)) == 0
+        assert process.wait(timeout_for(10)) == 0
 
 
 @pytest.mark.smoke

@@ -13,7 +13,7 @@ import time
 
 import pytest
 import shipped
-from harness import RAFTCTL, RAFTD, Conversation, patience, wait_until
+from harness import RAFTCTL, RAFTD, Conversation, timeout_for, wait_until
 from inject import kills_at_each, strace_works, was_killed
 from new_hosts import SECONDS, TIMING, found, grow, host, init_words, invite, run, tree, unchanged, works
 from timers import clock_at
@@ -441,7 +441,8 @@ def test_raftd_does_not_start_before_the_last_step(make_cluster):
     node = host(make_cluster(0))
     works(node, *init_words(node))
     (node.tls / "UNFINISHED").touch()
-    done = subprocess.run([RAFTD, "-c", node.conf], capture_output=True, text=True, timeout=patience(10), check=False)
+    done = subprocess.run([RAFTD, "-c", node.conf], capture_output=True, text=True, timeout=timeout_for(10),
+                          check=False)
     assert done.returncode == 78 and "was interrupted. Repeat that command" in done.stderr
     works(node, *init_words(node))
     node.start().ok("wait", "--for", "leader")

@@ -18,7 +18,8 @@ import threading
 import pytest
 import shipped
 from cost import MEMORY_FACTOR
-from harness import RAFTCTL, SLOWDOWN, as_nobody, process_state, wait_until
+from harness import RAFTCTL, SLOWDOWN, process_state, wait_until
+from nobody import as_nobody
 from offline import assert_from_the_clock, data_of, numbers_now, restored
 from timing import Stopwatch
 from views import leads

@@ -3,7 +3,7 @@ import os
 import struct
 
 import pytest
-from harness import as_nobody
+from nobody import as_nobody
 from peer import crc32c
 
 
