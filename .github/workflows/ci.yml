@@ -29,6 +29,8 @@ jobs:
         with:
           fetch-depth: 0 # the upgrade tests build the previous release
       - uses: ./.github/actions/micromamba
+      # The hosts with systemd keep their changes in /var/tmp, which therefore must not be an overlay itself.
+      - run: mount --bind "$RUNNER_TEMP" /var/tmp
       - run: for part in ${{ matrix.parts }}; do set -- "$@" --only "$part"; done; .ci/run "$@"
       - uses: actions/upload-artifact@v6
         if: failure()

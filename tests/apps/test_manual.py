@@ -5,6 +5,7 @@ import os
 import pathlib
 import re
 import subprocess
+import sys
 import tempfile
 
 import pytest
@@ -97,12 +98,13 @@ def test_each_guarantee_has_tests_that_exist():
     assert len(promises) > 5 and all(f"| **{promise}** |" in text for promise in promises)
     table = text.partition("| promise |")[2].partition("\n\n")[0]
     cells = " ".join(row.split("|")[2] for row in table.splitlines()[2:])
-    names = [command.split()[0] for command in re.findall(r"`(.*?)`", cells)]
-    parts = re.findall(r"^\S+", run(ROOT / "scripts/soak", "--list").stdout, re.M)
+    names = re.findall(r"`(.*?)`", cells)
+    campaigns = run(sys.executable, "-m", "pytest", "--co", "-q", "-pno:cacheprovider", ROOT / "tests/campaigns").stdout
     assert len(names) > 20
     for name in names:
-        assert (any(part.startswith(name) for part in parts) or (ROOT / name).exists() or
-                any((ROOT / "tests/cluster").glob(f"*/{name}"))), name
+        file, _, test = name.partition("::")
+        assert f"[{name}" in campaigns or (ROOT / file).exists(), name
+        assert not test or f"def {test}(" in (ROOT / file).read_text(), name
 
 
 def test_every_option_of_the_configuration(tmp_path):

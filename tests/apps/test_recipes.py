@@ -1,4 +1,4 @@
-"""The recipe of docs/recipes.md for a cloud. The other recipes need systemd: see tests/systemd/recipes.py.
+"""The recipe of docs/recipes.md for a cloud. The other recipes need systemd: see tests/systemd.
 
 The script and the lock's file run in network namespaces, without systemd and nginx. A stand-in for `hcloud` calls a
 mock provider, which routes the address."""

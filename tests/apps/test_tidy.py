@@ -1,10 +1,9 @@
 """scripts/tidy, scripts/rules and the linters that they run find mistakes in a small repository.
-The sources that scripts/fuzz and scripts/test-systemd name have to exist."""
+The sources that scripts/fuzz names have to exist."""
 import json
 import os
 import shutil
 import subprocess
-import sys
 
 import pytest
 
@@ -180,10 +179,7 @@ def test_fuzz_names_only_sources_that_exist(tmp_path):
     assert done.returncode == 1 and "daemon/core/call/heap.c does not exist" in done.stderr
 
 
-def test_the_rules_that_test_systemd_removes_are_in_the_sources():
-    code = "import json, removed_rules; print(json.dumps(removed_rules.CHANGES))"
-    changes = json.loads(subprocess.check_output([sys.executable, "-c", code], cwd=ROOT / "tests/systemd", timeout=60,
-                                                 env={**os.environ, "PYTHONPATH": str(ROOT / "tests/lib")}))
-    assert changes
-    for file, old, _ in changes.values():
-        assert (ROOT / "daemon" / file).read_text().count(old) == 1, f"{file} has {old!r} once"
+def test_only_the_named_files_are_checked(tree):
+    for name in "ab":
+        (tree / f"daemon/{name}.c").write_text("int is_told;\n")
+    assert [line.partition(":")[0] for line in tidy(tree, "daemon/b.c")] == ["daemon/b.c"]

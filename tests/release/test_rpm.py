@@ -1,4 +1,4 @@
-"""The RPM of scripts/build-release, as a file. tests/systemd/rpm_tests.py installs it."""
+"""The RPM of scripts/build-release, as a file. tests/systemd/test_rpm_hosts.py installs it."""
 import os
 import platform
 import re

@@ -9,10 +9,11 @@ import signal
 import socket
 import subprocess
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 
+import images
 from harness import SLOWDOWN
-from hosts import Host, Hosts, expect, sh, wait_until
+from hosts import Host, Hosts, sh, wait_until
 
 CONTROLLER = "10.0.0.254"
 ANSIBLE = os.environ.get("ANSIBLE_PLAYBOOK", "ansible-playbook")
@@ -57,7 +58,7 @@ class Beats:
         for name in sorted({row[0] for row in self.rows}):
             beats = sorted((at, copy) for of, _, copy, at in self.rows[:] if of == name)
             moves = [(old, new) for old, new in zip(beats, beats[1:]) if old[1] != new[1]]
-            expect(len(moves) == len({copy for _, copy in beats}) - 1, f"{name} had two active copies: {moves[-5:]}")
+            assert len(moves) == len({copy for _, copy in beats}) - 1, f"{name} had two active copies: {moves[-5:]}"
             pause = max((new[0] - old[0] for old, new in zip(beats, beats[1:]) if new[0] > since), default=0)
             words.append(f"{name}: {sum(new[0] > since for _, new in moves)} moves, longest pause {pause:.2f} s")
         return "; ".join(words)
@@ -68,8 +69,8 @@ class Controller:
     by the command of the package's manual. The steps edit the inventory, which begins as that of the example. Ansible
     runs in the network namespace of the hosts."""
 
-    def __init__(self, hosts: Hosts, packages: dict[str, pathlib.Path], renew: Callable[[Host], None]) -> None:
-        self.hosts, self.packages, self.renew = hosts, packages, renew
+    def __init__(self, hosts: Hosts) -> None:
+        self.hosts = hosts
         self.dir = hosts[0].root.parent / "controller"
         self.listed = hosts[:3]
         self.settings: dict[str, dict[str, object]] = {"raft": {"election_timeout": f"{500 * SLOWDOWN:.0f}ms"}}
@@ -85,14 +86,21 @@ class Controller:
                     "ANSIBLE_SSH_ARGS": f"-F none -i {self.dir}/ssh/id_ed25519 -o UserKnownHostsFile=/dev/null "
                                         "-o ControlMaster=auto -o ControlPersist=60s"}
         self.installed = self.dir.parent / "package"
-        sh("dpkg-deb", "-x", packages["deb"], self.installed)
+        sh("dpkg-deb", "-x", images.package(), self.installed)
         self.example = self.installed / DOCS / "examples/ansible"
         shutil.copytree(self.example, self.dir)
-        shutil.copy(packages["deb"], self.dir / "raftd.deb")
+        shutil.copy(images.package(), self.dir / "raftd.deb")
         shutil.copytree(hosts[0].root / "root/.ssh", self.dir / "ssh")
         source = self.from_manual("sh", "ansible-galaxy collection install /").split()[3]
         self.galaxy("install", f"{self.installed}{source}")
         sh("ip", "-n", hosts[0].namespace, "address", "add", f"{CONTROLLER}/24", "dev", "raftd-test")
+
+    def renew(self, host: Host) -> None:
+        """The host, which is down, boots with a new system."""
+        images.remove_files(host)
+        images.give_files(host, self.hosts, images.package())
+        shutil.copy(self.dir / "ssh/authorized_keys", host.root / "root/.ssh")
+        host.boot()
 
     def from_manual(self, language: str, beginning: str) -> str:
         """Returns the first block of code in the package's ansible.md that begins with this text."""
@@ -135,9 +143,9 @@ class Controller:
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(process.pid, signal.SIGKILL)
             process.wait()
-        expect(not SECRETS.search(self.log().read_text()), f"{self.log()} has a secret")
-        expect(not re.search(r"PUT .*AnsiballZ_command", self.log().read_text()),
-               f"{self.log()}: the arguments of a command were in a temporary file")
+        assert not SECRETS.search(self.log().read_text()), f"{self.log()} has a secret"
+        assert not re.search(r"PUT .*AnsiballZ_command", self.log().read_text()), \
+            f"{self.log()}: the arguments of a command were in a temporary file"
 
     def log(self) -> pathlib.Path:
         return self.dir / f"run{self.runs}.log"
@@ -149,32 +157,32 @@ class Controller:
         text = self.log().read_text()
         rows = re.findall(r"^\S+ +: ok=\d+ +changed=(\d+) +unreachable=(\d+) +failed=(\d+)", text, re.M)
         errors = "\n".join(re.findall(r"^(?:fatal|failed|ERROR).*(?:\n.*){,40}", text, re.M))
-        expect(sum(row[1:] != ("0", "0") for row in rows) == failures and bool(process.returncode) == bool(failures),
-               f"{self.log()}: {rows}, status {process.returncode}\n{errors}")
-        expect(not says or re.search(f'"msg": ".*{says}', text), f"{self.log()} does not say {says}\n{errors}")
+        assert sum(row[1:] != ("0", "0") for row in rows) == failures and bool(process.returncode) == bool(failures), \
+            f"{self.log()}: {rows}, status {process.returncode}\n{errors}"
+        assert not says or re.search(f'"msg": ".*{says}', text), f"{self.log()} does not say {says}\n{errors}"
         return sum(int(row[0]) for row in rows)
 
     def refuses(self, says: str) -> None:
-        expect(self.run(failures=1, says=says) == 0, f"{self.log()}: a change before the refusal")
+        assert self.run(failures=1, says=says) == 0, f"{self.log()}: a change before the refusal"
 
     def apply(self) -> None:
         """A check foresees a change. After the run, neither a second run nor a check has one."""
-        expect(self.run("--check") > 0, f"{self.log()}: the check has foreseen no change")
-        expect(self.run() > 0, f"{self.log()}: nothing has changed")
+        assert self.run("--check") > 0, f"{self.log()}: the check has foreseen no change"
+        assert self.run() > 0, f"{self.log()}: nothing has changed"
         self.expect_rest()
 
     def expect_rest(self) -> None:
         before = self.processes()
-        expect(self.run() == 0, f"{self.log()}: the second run reports a change")
-        expect(self.run("--check") == 0, f"{self.log()}: the check reports a change")
-        expect(self.processes() == before, f"the second run has restarted one of {before}")
+        assert self.run() == 0, f"{self.log()}: the second run reports a change"
+        assert self.run("--check") == 0, f"{self.log()}: the check reports a change"
+        assert self.processes() == before, f"the second run has restarted one of {before}"
         self.await_members()
         for name, version in self.versions.items():
             self.beats.await_version(name, version)
         for host in self.listed:
-            expect(host.ctl("status")["tls"], f"{host} has no TLS")
-            expect(not SECRETS.search(host.run("journalctl", "--all", "-o", "verbose")), f"a secret in {host}'s log")
-        expect((self.dir / "ca.key").stat().st_mode & 0o777 == 0o600, "only its owner can read ca.key")
+            assert host.ctl("status")["tls"], f"{host} has no TLS"
+            assert not SECRETS.search(host.run("journalctl", "--all", "-o", "verbose")), f"a secret in {host}'s log"
+        assert (self.dir / "ca.key").stat().st_mode & 0o777 == 0o600, "only its owner can read ca.key"
 
     def await_members(self) -> None:
         for host in self.listed:

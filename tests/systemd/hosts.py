@@ -1,4 +1,4 @@
-"""The hosts of scripts/test-systemd: containers with a Debian and its systemd, and what all tests do with them."""
+"""Containers with a Debian and its systemd, and what all tests do with them."""
 import concurrent.futures
 import contextlib
 import json
@@ -15,26 +15,17 @@ from collections.abc import Callable, Iterator
 import harness
 from harness import SLOWDOWN, Found
 
-READY_MS_MAX = 2000 * SLOWDOWN
-
 
 def wait_until(predicate: Callable[[], Found | None], seconds: float, what: str) -> Found:
     """Each question starts a process in a container, so these tests poll less often than the others."""
     return harness.wait_until(predicate, seconds, what, poll_s=0.1)
 
 
-def say(text: str) -> None:
-    print(text, flush=True)
-
-
-def expect(holds: object, what: object) -> None:
-    if not holds:
-        raise AssertionError(what)
-
-
 def sh(*words: object, timeout: float = 300, cwd: pathlib.Path | None = None) -> str:
-    return subprocess.run([*map(str, words)], capture_output=True, text=True, check=True, timeout=timeout,
-                          stdin=subprocess.DEVNULL, cwd=cwd).stdout
+    done = subprocess.run([*map(str, words)], capture_output=True, text=True, check=False, timeout=timeout,
+                          stdin=subprocess.DEVNULL, cwd=cwd)
+    assert done.returncode == 0, f"{' '.join(map(str, words))}: {done.returncode} {done.stdout} {done.stderr}"
+    return done.stdout
 
 
 def own_cgroups() -> Iterator[pathlib.Path]:
@@ -53,10 +44,11 @@ def own_cgroups() -> Iterator[pathlib.Path]:
 class Host:
     """One container, in the network namespace of the run. It has the name and the address that the README uses."""
 
-    def __init__(self, number: int, directory: pathlib.Path, namespace: str) -> None:
+    def __init__(self, number: int, directory: pathlib.Path, namespace: str, image: pathlib.Path) -> None:
         self.number = number
         self.name = f"web{number}"
         self.address = f"10.0.0.{number}"
+        self.image = image  # its files at its first boot
         self.root = directory / self.name
         self.shared = directory / "shared"  # all hosts have it as /shared
         self.console = directory / f"{self.name}.console"
@@ -108,7 +100,7 @@ class Host:
         return ["sh", "-c", f'{enter}exec "$@"', "sh"]
 
     def find_init(self, process: subprocess.Popen[bytes]) -> str:
-        expect(process.poll() is None, f"systemd-nspawn has ended: see {self.console}")
+        assert process.poll() is None, f"systemd-nspawn has ended: see {self.console}"
         children = pathlib.Path(f"/proc/{process.pid}/task/{process.pid}/children").read_text().split()
         for pid in children:
             with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # a helper that has ended
@@ -124,8 +116,8 @@ class Host:
     def run(self, *words: object, check: bool = True) -> str:
         done = subprocess.run(self.command(*words), capture_output=True, text=True, check=False, timeout=180,
                               stdin=subprocess.DEVNULL)
-        expect(done.returncode == 0 or not check,
-               f"{self.name}: {' '.join(map(str, words))}: {done.returncode} {done.stdout} {done.stderr}")
+        assert done.returncode == 0 or not check, \
+            f"{self.name}: {' '.join(map(str, words))}: {done.returncode} {done.stdout} {done.stderr}"
         return done.stdout
 
     def shell(self, commands: str) -> str:
@@ -163,7 +155,7 @@ class Host:
         """Replace (old, new) in the configuration. Each old text has to occur once."""
         text = self.conf().read_text()
         for old, new in changes:
-            expect(text.count(old) == 1, f"{old!r} in raftd.conf")
+            assert text.count(old) == 1, f"{old!r} in raftd.conf"
             text = text.replace(old, new)
         self.conf().write_text(text)
 
@@ -176,11 +168,6 @@ class Host:
     def journal(self, unit: str = "raftd") -> str:
         self.run("journalctl", "--sync")  # journald may not have read the last lines yet
         return self.run("journalctl", "-u", unit, "-o", "cat")
-
-    def ms_of(self, *words: object) -> int:
-        began = time.monotonic()
-        self.run(*words)
-        return round(1000 * (time.monotonic() - began))
 
     def end(self) -> None:
         """As a power cut."""
@@ -234,7 +221,6 @@ class Load:
     def __init__(self, hosts: Hosts) -> None:
         self.hosts = hosts
         self.benches: list[tuple[Host, str, subprocess.Popen[str]]] = []
-        self.answers: list[dict[str, int]] = []
 
     def __enter__(self) -> "Load":
         bench = "echo $$; exec raftctl --json --timeout 30s bench --clients 4 --duration 10m --keep"
@@ -251,14 +237,7 @@ class Load:
         ended = [host.name for host, _, process in self.benches if process.poll() is not None]
         for host, pid, _ in self.benches:
             host.run("sh", "-c", f"kill -INT {pid}", check=False)
-        self.answers = [json.loads(process.communicate(timeout=60)[0]) for _, _, process in self.benches]
+        answers = [json.loads(process.communicate(timeout=60)[0]) for _, _, process in self.benches]
         if not error:
-            expect(not ended, f"the load on {ended} ended early: {self.answers}")
-            expect(all(x["errors"] == 0 and x["ops"] > 0 for x in self.answers), self.answers)
-
-
-def told(*loads: Load) -> str:
-    """Requests, failures, and the longest request, which is the longest time without a write."""
-    answers = [x for load in loads for x in load.answers]
-    return f"{sum(x['ops'] for x in answers)} requests, {sum(x['errors'] for x in answers)} failed, " \
-           f"longest gap {max(x['max_us'] for x in answers) // 1000} ms"
+            assert not ended, f"the load on {ended} ended early: {answers}"
+            assert all(x["errors"] == 0 and x["ops"] > 0 for x in answers), answers

@@ -1,5 +1,8 @@
-"""What a program with hosts needs before its tests: a package, a minimal Debian, and containers that run it."""
+"""What hosts need before a test: a package, a minimal Debian, and containers that run it."""
+import atexit
 import contextlib
+import fcntl
+import functools
 import hashlib
 import os
 import pathlib
@@ -7,133 +10,156 @@ import platform
 import re
 import shutil
 import signal
-import subprocess
-import sys
 import tempfile
-from collections.abc import Callable, Iterator
+import threading
+from collections.abc import Iterator
 
+import installed
 from harness import ROOT
-from hosts import Host, Hosts, bridge, expect, say, sh
+from hosts import Host, Hosts, bridge, on_each, sh
 from releases import PREVIOUS
 
 IN_HOSTS = ["systemd-sysv", "dbus", "iproute2", "openssh-client", "openssh-server", "sudo", "procps", "curl",
             "redis-server", "nginx", "postgresql", "needrestart", "rpm", "keepalived", "python3"]
 SERVICES = ("redis-server", "nginx", "postgresql", "keepalived")  # Debian enables them. Here the tests do that
+CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"), "raftd")
+BUILD_S = 1800
 
-
-def own_release() -> str:
-    return platform.freedesktop_os_release().get("VERSION_ID", "")
-
-
-def releases() -> dict[str, str]:
-    """The number of each release that raftd is tested on, by that number and by its name."""
-    pairs = re.findall(r"\[(\d+)\]=(\w+)", (ROOT / "scripts/packages").read_text())
-    return {word: number for number, name in pairs for word in (number, name)}
-
-
-def default_release() -> str:
-    return own_release() if own_release() in releases() else "12"
-
-
-def build_package(release: str) -> pathlib.Path:
-    """Build the package as users of that release do."""
-    command: list[object] = [ROOT / "scripts/build-deb", "--again"]
-    tree = ROOT
-    if release != own_release():
-        command = [ROOT / "scripts/in-debian", release, "scripts/build-deb", "--again"]
-        tree = ROOT / f"build-debian{release}/raftd"
-    say(f"building the package: about a minute at first, with the output in {tree}/build/deb/build.log")
-    sh(*command, timeout=1200)
-    return next((tree / "build/deb").glob("raftd_*.deb"))
-
-
-def previous_package(release: str) -> pathlib.Path:
-    """The previous release of raftd for this release of Debian. It is built once, from the git history."""
-    commit = PREVIOUS.commit
-    package = ROOT / f"build/upgrade/{commit}-debian{release}.deb"
-    if not package.exists():
-        package.parent.mkdir(parents=True, exist_ok=True)
-        with tempfile.TemporaryDirectory(dir=package.parent) as tree:
-            sh("git", "-c", f"safe.directory={ROOT}", "archive", f"--output={tree}/source.tar", commit, cwd=ROOT)
-            sh("tar", "-C", tree, "-xf", f"{tree}/source.tar")
-            sh(*([] if release == own_release() else ["scripts/in-debian", release]), "scripts/build-deb",
-               cwd=pathlib.Path(tree), timeout=1200)
-            next(pathlib.Path(tree).glob("build*/**/raftd_*.deb")).rename(package)
-    return package
-
-
-def minimal_debian(release: str, package: pathlib.Path, more: list[str], tar: pathlib.Path | None,
-                   previous: pathlib.Path | None = None) -> pathlib.Path:
-    """The files of a host, with all that the package and the previous release depend on, and with more packages."""
-    depends = ", ".join(sh("dpkg-deb", "-f", each, "Depends") for each in dict.fromkeys([package, previous]) if each)
-    cache = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"), "raftd")
-    tar = tar or cache / f"debian{release}-{hashlib.sha256(f'{depends} {more}'.encode()).hexdigest()[:12]}.tar"
-    if not tar.exists():
-        say(f"making a minimal Debian {release} in {tar}: about a minute, once")
-        tar.parent.mkdir(parents=True, exist_ok=True)
-        with tempfile.TemporaryDirectory(dir=tar.parent) as unfinished:
-            names = sorted({*re.findall(r"(?:^|, )([a-z0-9.+-]+)", depends), *more})
-            sh(ROOT / "scripts/make-debian", release, f"{unfinished}/{tar.name}", *names, timeout=1200)
-            os.rename(f"{unfinished}/{tar.name}", tar)
-    return tar
-
-
-def prepare(hosts: Hosts, tar: pathlib.Path, package: pathlib.Path, more: list[str]) -> None:
-    """The files of the hosts. They know each other's names, and have the package."""
-    names = "".join(f"{host.address} {host.name}\n" for host in hosts)
-    for host in hosts:
-        host.root.mkdir()
-        sh("tar", "-C", host.root, "-xf", tar)
-        for name in {*SERVICES} & {*more}:
-            link = host.root / f"etc/systemd/system/multi-user.target.wants/{name}.service"
-            expect(link.is_symlink(), f"{tar} has no {name}; delete it, and it is made anew")
-            link.unlink()
-        (host.root / "etc/hostname").write_text(f"{host.name}\n")
-        (host.root / "etc/hosts").write_text("127.0.0.1 localhost\n" + names)
-        shutil.copy(package, host.root / "root/raftd.deb")
-        for pattern in ("raftd-*.tar.gz", "raftd-*.rpm"):
-            for file in host.root.parent.glob(pattern):
-                shutil.copy(file, host.root / "root")
+# Releases of Debian: those that raftd is tested on, that of this system, and that of the hosts.
+TESTED_RELEASES = re.findall(r"\[(\d+)\]=", (ROOT / "scripts/packages").read_text())
+OWN_RELEASE = platform.freedesktop_os_release().get("VERSION_ID", "")
+RELEASE = os.environ.get("RAFTD_TEST_DEBIAN") or (OWN_RELEASE if OWN_RELEASE in TESTED_RELEASES else TESTED_RELEASES[0])
 
 
 @contextlib.contextmanager
-def booted(count: int, directory: pathlib.Path, tar: pathlib.Path, package: pathlib.Path,
-           more: list[str]) -> Iterator[Hosts]:
-    with bridge() as namespace, contextlib.ExitStack() as stack:
-        hosts = [Host(number, directory, namespace) for number in range(1, count + 1)]
-        prepare(hosts, tar, package, more)
-        for host in hosts:
-            stack.callback(host.end)
-            host.boot()
-        yield hosts
+def making(path: pathlib.Path) -> Iterator[None]:
+    """Only one worker at a time runs a block for this path."""
+    path.parent.mkdir(parents=True, exist_ok=True)
+    with open(f"{path}.lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        yield
 
 
-def has_packages(packages: str) -> bool:
-    """Of this list in scripts/packages. Installs those that are missing, or says why it cannot."""
-    script = f'. "${{0%/*}}/common" && need_packages "${{{packages}[@]}}"'
-    return subprocess.run(["bash", "-c", script, pathlib.Path(sys.argv[0]).resolve()], check=False).returncode == 0
+def own_copy(file: pathlib.Path) -> pathlib.Path:
+    """The next build replaces the file, but the copy lasts as long as this process."""
+    directory = tempfile.mkdtemp(prefix="raftd-package-")
+    atexit.register(shutil.rmtree, directory)
+    return pathlib.Path(shutil.copy(file, directory))
 
 
-def run_program(run: Callable[[pathlib.Path], int], keeps_directory: bool, packages: str = "packages_systemd") -> int:
-    """Gives `run` a new directory. Returns the exit status."""
-    name = pathlib.Path(sys.argv[0]).name
-    if os.getuid() != 0:
-        print(f"{name}: only root can boot the hosts", file=sys.stderr)
-        return 77
-    if not has_packages(packages):
-        return 1
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # the containers end, too
-    directory = pathlib.Path(tempfile.mkdtemp(prefix="raftd-systemd-"))
+def build_deb(tree: pathlib.Path, release: str) -> pathlib.Path:
+    """Builds the package as users of that release do."""
+    is_own = release == OWN_RELEASE
+    sh(*([] if is_own else ["scripts/in-debian", release]), "scripts/build-deb", "--again", cwd=tree, timeout=BUILD_S)
+    return next((tree if is_own else tree / f"build-debian{release}/raftd").glob("build/deb/raftd_*.deb"))
+
+
+@functools.cache
+def package(release: str = RELEASE) -> pathlib.Path:
+    """The package under test: that of RAFTD_TEST_PACKAGE, or else one from the present files."""
+    if given := os.environ.get("RAFTD_TEST_PACKAGE"):
+        return own_copy(pathlib.Path(given))
+    with making(ROOT / "build/deb"):
+        return own_copy(build_deb(ROOT, release))
+
+
+def previous_package() -> pathlib.Path:
+    """The previous release of raftd. It is built once, from the git history."""
+    built = ROOT / f"build/upgrade/{PREVIOUS.commit}-debian{RELEASE}.deb"
+    with making(built), tempfile.TemporaryDirectory(dir=built.parent) as tree:
+        if not built.exists():
+            sh("git", "-c", f"safe.directory={ROOT}", "archive", f"--output={tree}/source.tar", PREVIOUS.commit,
+               cwd=ROOT)
+            sh("tar", "-C", tree, "-xf", f"{tree}/source.tar")
+            build_deb(pathlib.Path(tree), RELEASE).rename(built)
+    return built
+
+
+@functools.cache
+def release_files() -> dict[str, pathlib.Path]:
+    """The "archive" and the "rpm" of the present files."""
+    with making(ROOT / "build/release"), tempfile.TemporaryDirectory() as out:
+        sh(ROOT / "scripts/build-release", "--out", out, timeout=BUILD_S)
+        return {kind: own_copy(next(pathlib.Path(out).glob(pattern)))
+                for kind, pattern in (("archive", "raftd-*.tar.gz"), ("rpm", "raftd-*.rpm"))}
+
+
+def minimal_debian(release: str, debs: list[pathlib.Path], more: list[str]) -> pathlib.Path:
+    """A directory with a Debian that has all that these files depend on, and more packages. It is made once, for all
+    clones."""
+    depends = ", ".join(sh("dpkg-deb", "-f", deb, "Depends") for deb in debs)
+    names = sorted({*re.findall(r"(?:^|, )([a-z0-9.+-]+)", depends), *more})
+    image = CACHE / f"debian{release}-{hashlib.sha256(' '.join(names).encode()).hexdigest()[:12]}"
+    with making(image), tempfile.TemporaryDirectory(dir=CACHE) as unfinished:
+        if not image.exists():
+            new = pathlib.Path(unfinished, "image")
+            sh(ROOT / "scripts/make-debian", release, new, *names, timeout=BUILD_S)
+            for name in {*SERVICES} & {*names}:
+                (new / f"etc/systemd/system/multi-user.target.wants/{name}.service").unlink()
+            new.rename(image)
+    return image
+
+
+def give_files(host: Host, hosts: Hosts, deb: pathlib.Path) -> None:
+    """The host has the files of the image, but keeps its changes for itself. It knows the others, and has the package
+    as /root/raftd.deb."""
+    changes = pathlib.Path(tempfile.mkdtemp(prefix=f"{host}-changes-", dir=host.root.parent))
+    for directory in (changes / "files", changes / "work", host.root):
+        directory.mkdir(exist_ok=True)
+    # dpkg and the tests rename directories of the image.
+    sh("mount", "-t", "overlay", "overlay", host.root, "-o",
+       f"lowerdir={host.image},upperdir={changes}/files,workdir={changes}/work,redirect_dir=on")
+    (host.root / "etc/hostname").write_text(f"{host}\n")
+    (host.root / "etc/hosts").write_text("127.0.0.1 localhost\n" + "".join(f"{x.address} {x}\n" for x in hosts))
+    shutil.copy(deb, host.root / "root/raftd.deb")
+
+
+def remove_files(host: Host) -> None:
+    if host.root.is_mount():
+        sh("umount", "--lazy", host.root)
+
+
+def print_journals(hosts: Hosts) -> None:
+    for host in (x for x in hosts if x.init):
+        print(f"---- {host}")
+        print(host.run("journalctl", "-u", "raftd*", "-n", "100", "-o", "short-precise", check=False))
+
+
+@contextlib.contextmanager
+def new_directory() -> Iterator[pathlib.Path]:
+    """It is kept if the block fails, or with RAFTD_TEST_KEEP. /tmp may be in memory, where raftd warns of its data."""
+    directory = pathlib.Path(tempfile.mkdtemp(prefix="raftd-hosts-", dir="/var/tmp"))
+    keeps = bool(os.environ.get("RAFTD_TEST_KEEP"))
     try:
-        return run(directory)
-    except subprocess.CalledProcessError as error:
-        print(f"{name}: {' '.join(error.cmd)}: {error.stdout}{error.stderr}", file=sys.stderr)
-        return 1
-    except AssertionError as error:
-        print(f"{name}: {error}", file=sys.stderr)
-        return 1
+        yield directory
+    except Exception:
+        keeps = True
+        raise
     finally:
-        if keeps_directory:
-            say(f"kept: {directory}")
+        if keeps:
+            print(f"the files of the hosts are in {directory}")
         else:
             shutil.rmtree(directory, ignore_errors=True)
+
+
+@contextlib.contextmanager
+def booted(count: int, more: list[str] = IN_HOSTS, previous: bool = False) -> Iterator[Hosts]:
+    """New hosts with these packages of Debian. Each has the package under test as a file, or that of the previous
+    release. If the block fails, their journals are printed."""
+    debs = [package(), previous_package()] if previous else [package()]
+    image = minimal_debian(RELEASE, debs, more)
+    assert installed.unshare_mounts(), "only root can boot hosts"
+    if threading.current_thread() is threading.main_thread():
+        signal.signal(signal.SIGTERM, signal.default_int_handler)  # the containers end, too
+    with new_directory() as directory, bridge() as namespace, contextlib.ExitStack() as stack:
+        hosts = [Host(number, directory, namespace, image) for number in range(1, count + 1)]
+        for host in hosts:
+            stack.callback(remove_files, host)
+            stack.callback(host.end)
+            give_files(host, hosts, debs[-1])
+        try:
+            on_each(hosts, Host.boot)
+            yield hosts
+        except Exception:
+            print_journals(hosts)
+            raise

@@ -5,7 +5,7 @@ import socket
 import threading
 import time
 
-from hosts import Host, Hosts, expect, wait_until
+from hosts import Host, Hosts, wait_until
 
 CLONE_NEWNET = 0x40000000
 
@@ -57,7 +57,7 @@ class Observer:
             self.thread.join()
             for connection in self.connections.values():
                 connection.close()
-        expect(not self.together, self.together)
+        assert not self.together, self.together
 
     def await_write(self) -> Host:
         """Waits for more than a round of writes, and returns the host that has accepted the last one."""

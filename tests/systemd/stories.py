@@ -7,7 +7,7 @@ import typing
 from collections.abc import Iterator
 
 import units
-from hosts import Host, Hosts, expect, wait_until
+from hosts import Host, Hosts, wait_until
 
 NAME = "story"
 LOCK = f"raftd-lock@{NAME}"
@@ -105,9 +105,16 @@ def story(hosts: Hosts, file: str, files: dict[str, str]) -> Iterator[tuple[Host
             prepare(host, file, files)
         for count, host in enumerate(pair, 1):
             host.run("systemctl", "start", LOCK)
-            expect(units.await_holder(pair[:count], NAME) == pair[0], "the first host holds the lock")
+            assert units.await_holder(pair[:count], NAME) == pair[0], "the first host holds the lock"
         yield pair[0], pair[1]
-        expect(not lines(hosts[0], "twice"), f"two hosts have run {lines(hosts[0], 'twice')}")
+        assert not lines(hosts[0], "twice"), f"two hosts have run {lines(hosts[0], 'twice')}"
     finally:
         for host in reversed(pair):
             clean_up(host, files)
+
+
+def forget_a_shell(host: Host, where: str) -> str:
+    host.run("systemd-run", "--unit=forgotten", "--collect", "--service-type=exec", "--", "sh", "-c",
+             f"trap '' TERM; cd {where} && exec sleep infinity")
+    wait_until(lambda: host.run("pgrep", "-xf", "sleep infinity", check=False), 30, "the shell is there")
+    return host.show("MainPID", "forgotten")

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 
 import disks
 from guests import Guest
-from hosts import expect, wait_until
+from hosts import wait_until
 from recipe_page import recipe
 
 FILE = "/etc/raftd/locks/db.conf"
@@ -149,7 +149,7 @@ class Database:
         confirmed = self.confirmed.copy()
         rows = wait_until(lambda: self.sql(guest, "select n from rows"), PATIENCE_S, f"{guest} has the table")
         lost = confirmed - {*rows}
-        expect(not lost, f"{len(lost)} of {len(confirmed)} confirmed rows are lost")
+        assert not lost, f"{len(lost)} of {len(confirmed)} confirmed rows are lost"
 
     # ---- Disks ----
 
@@ -163,7 +163,7 @@ class Database:
 
         before = count()
         self.await_writes(holder)
-        expect(count() > before, f"{holder} confirms rows, and sends no flushes")
+        assert count() > before, f"{holder} confirms rows, and sends no flushes"
 
     # ---- raftd's views ----
 

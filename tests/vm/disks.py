@@ -5,7 +5,7 @@ import pathlib
 import subprocess
 from collections.abc import Iterator
 
-from hosts import expect, sh, wait_until
+from hosts import sh, wait_until
 
 SIZE = 256 << 20
 TARGET = "iqn.2000-01.test.raftd"
@@ -73,4 +73,4 @@ def check_file_system(file: pathlib.Path) -> None:
     """After a power cut, so the journal is applied first. That repairs nothing else."""
     subprocess.run(["e2fsck", "-y", "-E", "journal_only", file], capture_output=True, check=False)
     done = subprocess.run(["e2fsck", "-fn", file], capture_output=True, text=True, check=False)
-    expect(done.returncode == 0, f"the file system in {file.name} is corrupt: {done.stdout[-2000:]}")
+    assert done.returncode == 0, f"the file system in {file.name} is corrupt: {done.stdout[-2000:]}"

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 import disks
 from database import DRBD, FILE, MOUNT, PATIENCE_S, SCSI, Database, Storage
 from guests import Guest
-from hosts import expect, wait_until
+from hosts import wait_until
 
 Fault = Callable[[Database, Guest, Guest], str]
 
@@ -21,7 +21,7 @@ QUICK = f"grace = 20s\\nreset-after = {RESET_S}s"
 def no_reset(*guests: Guest) -> Iterator[None]:
     before = [guest.resets for guest in guests]
     yield
-    expect(before == [guest.resets for guest in guests], f"one of {guests} has reset itself")
+    assert before == [guest.resets for guest in guests], f"one of {guests} has reset itself"
 
 
 @contextlib.contextmanager
@@ -29,7 +29,7 @@ def resets_itself(guest: Guest) -> Iterator[None]:
     resets, said = guest.resets, guest.console.read_text(errors="replace").count(LAST_WORDS)
     yield
     wait_until(lambda: guest.resets > resets, PATIENCE_S, f"{guest} resets")
-    expect(guest.console.read_text(errors="replace").count(LAST_WORDS) > said, f"raftctl has not reset {guest}")
+    assert guest.console.read_text(errors="replace").count(LAST_WORDS) > said, f"raftctl has not reset {guest}"
 
 
 def change_file(guest: Guest, lines: str) -> None:
@@ -55,7 +55,7 @@ def move(db: Database, holder: Guest, standby: Guest) -> str:
     """H4. The lines of the recipe."""
     with no_reset(holder, standby):
         holder.shell("cd /\n" + db.example("db-write"))
-        expect("written on web1" in standby.shell("cd /\n" + db.example("db-read")), "the next holder has the table")
+        assert "written on web1" in standby.shell("cd /\n" + db.example("db-read")), "the next holder has the table"
         db.await_writes(standby)
     return f"from {holder} to {standby}"
 
@@ -113,12 +113,12 @@ def by_hand(db: Database, holder: Guest, standby: Guest) -> str:
     """B3 and B4."""
     disk = f"/dev/disk/by-id/{disks.name_of(1)}"
     status, late = standby.attempt(f"RAFTD_FENCE=1 /usr/share/raftd/reserve {disk}")
-    expect(status == 1 and "above this holder's fence 1" in late, f"a late start has taken the disk: {late}")
+    assert status == 1 and "above this holder's fence 1" in late, f"a late start has taken the disk: {late}"
     standby.shell("systemctl stop raftd-lock@db")
     holder.shell("systemctl stop raftd-lock@db")
-    expect(standby.attempt(f"mount {disk} /mnt")[0] > 0, "the disk is open to the standby after the stop")
+    assert standby.attempt(f"mount {disk} /mnt")[0] > 0, "the disk is open to the standby after the stop"
     status, plain = standby.attempt("RAFTD_FENCE=1 /usr/share/raftd/reserve /dev/vda")
-    expect(status == 1 and "has no persistent reservations" in plain, plain)
+    assert status == 1 and "has no persistent reservations" in plain, plain
     holder.shell("systemctl start raftd-lock@db")
     db.await_writes(holder)
     standby.shell("systemctl start raftd-lock@db")
@@ -131,7 +131,7 @@ def booted_beside(db: Database, holder: Guest, standby: Guest) -> str:
     db.settle()
     cache = f"cat {db.disk_of(standby)}/queue/write_cache"
     before = standby.shell(cache).strip()
-    expect(before == "write through", f"the reservation has not misled {standby}, so this fault shows nothing")
+    assert before == "write through", f"the reservation has not misled {standby}, so this fault shows nothing"
     holder.cut_power()
     db.check_flushes(db.await_writes(standby))
     return f"{standby} had '{before}', and has '{standby.shell(cache).strip()}'"
@@ -145,7 +145,7 @@ def broken_link(db: Database, holder: Guest, standby: Guest) -> str:
         refusal = standby.attempt(f"{rules.format('add')}; until drbdadm dstate db | grep -q DUnk; do sleep 1; done\n"
                                   "raftctl --timeout 5m step-down --lock db")[1]
         db.check_rows(db.await_writes(holder, standby))
-        expect(holder.shell("systemctl show -P InvocationID postgresql") == before, f"{holder} has stopped: {refusal}")
+        assert holder.shell("systemctl show -P InvocationID postgresql") == before, f"{holder} has stopped: {refusal}"
         said = db.await_view(f"{standby} is out: .*only {holder} has the current data.*")
         standby.shell(rules.format("delete"))
         db.settle()
@@ -168,7 +168,7 @@ def await_record(db: Database, current: Guest) -> None:
 def stays_down(db: Database, old: Guest, current: Guest, why: str) -> str:
     """The host with the current copy is away. It returns when the other one has refused the free lock."""
     def has_refused() -> str:
-        expect(not db.sql(old, "select 1"), f"{old} runs PostgreSQL from its old copy")
+        assert not db.sql(old, "select 1"), f"{old} runs PostgreSQL from its old copy"
         view = db.voter.attempt("raftctl holder db &>/dev/null || raftctl locks")[1]
         return "".join(re.findall(f"{old} is out: .*{why}.*", view)[:1])
 

@@ -11,7 +11,7 @@ import subprocess
 import threading
 import time
 
-from hosts import expect, sh, wait_until
+from hosts import sh, wait_until
 
 PACKAGES = ["linux-image-amd64", "tiny-initramfs", "busybox-static", "kmod", "systemd-sysv", "udev", "dbus", "iproute2",
             "procps", "e2fsprogs", "postgresql", "sg3-utils", "drbd-utils"]
@@ -84,11 +84,12 @@ def configure(root: pathlib.Path, package: pathlib.Path) -> None:
     (root / "etc/hosts").write_text("127.0.0.1 localhost\n" + "".join(f"10.0.0.{n} web{n}\n" for n in (1, 2, 3)))
 
 
-def make_image(tar: pathlib.Path, package: pathlib.Path, directory: pathlib.Path) -> None:
+def make_image(debian: pathlib.Path, package: pathlib.Path, directory: pathlib.Path) -> None:
     """Writes the files `kernel`, `initrd` and `root.img`. A guest would need long to unpack its kernel."""
     root = directory / "root"
     root.mkdir()
-    sh("tar", "-C", root, *(f"--exclude={pattern}" for pattern in UNUSED), "-xf", tar)
+    sh("bash", "-o", "pipefail", "-c", 'tar -c "$@" . | tar -xC "$0"', root, *(f"--exclude={x}" for x in UNUSED),
+       cwd=debian)
     configure(root, package)
     vmlinuz = next(root.glob("boot/vmlinuz-*"))
     packed = vmlinuz.read_bytes()
@@ -120,13 +121,13 @@ def tsc_khz() -> int:
 class Guest:
     """It starts again after each reset, until end()."""
 
-    def __init__(self, number: int, image: pathlib.Path, directory: pathlib.Path, disk: list[str]) -> None:
-        self.number, self.image, self.disk = number, image, disk
+    def __init__(self, number: int, directory: pathlib.Path, disk: list[str]) -> None:
+        self.number, self.image, self.disk = number, directory, disk
         self.name, self.address, self.back_address = f"web{number}", f"10.0.0.{number}", f"10.1.0.{number}"
         self.root, self.monitor, self.console = (directory / f"{self.name}.{x}" for x in ("qcow2", "qmp", "console"))
         self.resets = 0
         self.has_ended = False
-        sh("qemu-img", "create", "-q", "-f", "qcow2", "-F", "raw", "-b", image / "root.img", self.root)
+        sh("qemu-img", "create", "-q", "-f", "qcow2", "-F", "raw", "-b", directory / "root.img", self.root)
         self.start()
         self.firmware = threading.Thread(target=self.restart_after_resets, daemon=True)
         self.firmware.start()
@@ -153,7 +154,7 @@ class Guest:
     def start(self) -> None:
         """In a session of its own, because Linux would give all guests one share of the processors."""
         def connect() -> bool:
-            expect(self.process.poll() is None, f"qemu has ended: see {self.console}")
+            assert self.process.poll() is None, f"qemu has ended: see {self.console}"
             return self.qmp.connect_ex(str(self.monitor)) == 0
 
         self.monitor.unlink(missing_ok=True)
@@ -212,7 +213,7 @@ class Guest:
 
     def shell(self, commands: str) -> str:
         status, output = self.attempt(commands)
-        expect(status == 0, f"{self}: {commands}: exit status {status}: {output}")
+        assert status == 0, f"{self}: {commands}: exit status {status}: {output}"
         return output
 
     def await_boot(self) -> None:

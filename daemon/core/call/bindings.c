@@ -24,7 +24,6 @@ static void binding_free(struct lease_binding *binding)
     mem_free(binding);
 }
 
-/* cppcheck-suppress unknownMacro */
 TREE_FUNCTIONS(binding_tree, lease_binding, link, compare_by_lease)
 TREE_CLEAR(binding_tree, lease_binding, link, binding_free)
 

@@ -18,7 +18,6 @@ static void watcher_free(struct watcher *w)
     mem_free(w);
 }
 
-/* cppcheck-suppress unknownMacro */
 TREE_FUNCTIONS(watcher_ids, watcher, by_id, by_id)
 TREE_FUNCTIONS(watcher_places, watcher, by_place, by_place)
 TREE_CLEAR(watcher_ids, watcher, by_id, watcher_free)

@@ -157,7 +157,6 @@ static void update_subtree_sum(struct kv_item *item)
     item->subtree_count = sum.count;
 }
 
-/* cppcheck-suppress unknownMacro */
 TREE_FUNCTIONS(kv_leased, kv_item, lease_link, compare_by_lease)
 #undef RB_AUGMENT
 #define RB_AUGMENT(item)                                                                           \

@@ -15,7 +15,6 @@ static int compare_by_id(const struct lease_item *a, const struct lease_item *b)
     return TREE_ORDER(a->lease.id, b->lease.id);
 }
 
-/* cppcheck-suppress unknownMacro */
 TREE_FUNCTIONS(lease_tree, lease_item, link, compare_by_id)
 TREE_CLEAR(lease_tree, lease_item, link, mem_free)
 

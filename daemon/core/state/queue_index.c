@@ -33,7 +33,6 @@ static int compare_by_name(const struct indexed_queue *a, const struct indexed_q
     return key_compare(a->name, a->name_size, b->name, b->name_size);
 }
 
-/* cppcheck-suppress unknownMacro */
 TREE_FUNCTIONS(entry_tree, queue_entry, link, compare_by_creation)
 TREE_FUNCTIONS(queue_tree, indexed_queue, link, compare_by_name)
 TREE_CLEAR(entry_tree, queue_entry, link, mem_free)

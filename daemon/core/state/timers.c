@@ -13,7 +13,6 @@ static int compare_by_time(const struct timer *a, const struct timer *b)
                                           : TREE_ORDER(a->expires_at, b->expires_at);
 }
 
-/* cppcheck-suppress unknownMacro */
 TREE_FUNCTIONS(timer_ids, timer, id_link, compare_by_id)
 TREE_FUNCTIONS(timer_times, timer, time_link, compare_by_time)
 TREE_CLEAR(timer_ids, timer, id_link, mem_free)

@@ -1,4 +1,4 @@
-"""compose.yaml and the health check of the image, without a container engine (scripts/test-container uses one).
+"""compose.yaml and the health check of the image, without a container engine (tests/release has one).
 
 Each service gets what an engine gives it: its variables and no others, an address, the names of the services, its
 volume and /run/raftd. raftd is its first process."""

@@ -1,1 +1,1 @@
-"""Planned work on one cluster with all kinds of applications. scripts/test-planned runs it."""
+"""Planned work on one cluster with all kinds of applications. test_planned.py runs it."""

@@ -1,12 +1,12 @@
 """What is done to the cluster: each campaign is a list of cases, and each case prepares one round."""
-import fnmatch
 import random
+import re
 import signal
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
 import units
-from hosts import Host, Hosts, expect, on_each, wait_until
+from hosts import Host, Hosts, wait_until
 from planned import steps, troubles
 from planned.cluster import Cluster
 from planned.rounds import Round, Story, Trial
@@ -25,9 +25,9 @@ class Case(NamedTuple):
     column: str
     prepare: Callable[[Cluster], Round | Story | Trial]
 
-
-def is_chosen(row: str, patterns: list[str]) -> bool:
-    return not patterns or any(fnmatch.fnmatchcase(row, pattern) for pattern in patterns)
+    def __str__(self) -> str:
+        """Returns a name that `pytest -k` accepts."""
+        return re.sub(r"\W+", "-", f"{self.row} {self.column}").strip("-")
 
 
 def on_all(step: Step, members: Hosts) -> list[Act]:
@@ -46,7 +46,7 @@ def bring(cluster: Cluster, name: str, host: Host, push: Callable[[Host], object
         push(old)
         wait_until(lambda: kind.place() != old, 30, f"{name} leaves {old}")
         wait_until(lambda: kind.has_standbys(cluster.members), 30, f"{name} has its standbys")
-    expect(kind.place() == host, f"{name} does not come to {host}")
+    assert kind.place() == host, f"{name} does not come to {host}"
 
 
 def arrange(cluster: Cluster) -> dict[str, Host]:
@@ -117,15 +117,14 @@ def troubled() -> Iterator[Case]:
     yield from beside(troubles.BY_HAND, "leader", "step-down", "transfer", "pause, resume")
 
 
-def matrix(rows: list[str]) -> list[Case]:
+def matrix() -> list[Case]:
     """The last row is the removal of a holder that cannot stop."""
-    cases = [*(cell(step, role) for step in STEPS for role in ROLES), *troubled(),
-             cell(steps.REMOVAL, "holder", troubles.BUSY_MOUNT)]
-    return [case for case in cases if is_chosen(case.row, rows)]
+    return [*(cell(step, role) for step in STEPS for role in ROLES), *troubled(),
+            cell(steps.REMOVAL, "holder", troubles.BUSY_MOUNT)]
 
 
 def core() -> list[Case]:
-    return [case for case in matrix([]) if (case.row, case.column) in CORE]
+    return [case for case in matrix() if (case.row, case.column) in CORE]
 
 
 # ---- The random operator ----
@@ -174,10 +173,4 @@ def operator(seed: int, count: int) -> Iterator[Case]:
 
 # ---- All members at once ----
 
-def rolling_reboots(count: int, has_check: bool) -> list[Case]:
-    def prepare(cluster: Cluster) -> Round:
-        if not has_check:
-            on_each(cluster.members, lambda host: host.shell(
-                "mkdir -p /etc/raftd/maintain.d; ln -sf /dev/null /etc/raftd/maintain.d/patroni"))
-        return Round(on_all(steps.ROLLING_REBOOT, cluster.members))
-    return [Case(f"round {number + 1}", "", prepare) for number in range(count)]
+ROLLING_REBOOT = Case("rolling reboot", "", lambda cluster: Round(on_all(steps.ROLLING_REBOOT, cluster.members)))

@@ -9,9 +9,9 @@ import time
 from collections.abc import Callable, Iterator
 
 import cluster_page
+import installer
 import observer
-import package_tests
-from hosts import Host, Hosts, expect, on_each, sh, wait_until
+from hosts import Host, Hosts, on_each, sh, wait_until
 from planned import clients
 from planned.alarms import Alarms
 from planned.kinds import DOCUMENTS, SECRET, Job, Kind, write
@@ -41,15 +41,13 @@ def form_without_tls(hosts: Hosts) -> None:
     text = next(text for _, _, text in blocks if "raftctl bootstrap" in text)
     for number, command in re.findall(r"^web(\d)# (.*)$", text, re.M):
         hosts[int(number) - 1].shell(command)
-    for spare in hosts[3:] if "open = yes" in text else ():
+    for spare in hosts[3:]:
         cluster_page.open_without_tls(spare)
 
 
 class Cluster:
-    def __init__(self, hosts: Hosts, kinds: list[Kind], form: Callable[[Hosts], None],
-                 open_port: Callable[[Host], None] = open_api_port) -> None:
+    def __init__(self, hosts: Hosts, kinds: list[Kind], form: Callable[[Hosts], None]) -> None:
         self.form = form  # makes a cluster of the first three hosts
-        self.open_port = open_port
         self.hosts, self.members, self.spares = hosts, hosts[:3], hosts[3:]
         self.kinds = {kind.name: kind for kind in kinds}
         self.shared = hosts[0].shared
@@ -71,8 +69,8 @@ class Cluster:
                         if host in kind.hosts and (kind.needs_its_member or not only_of_members))
 
     def install(self, host: Host) -> None:
-        package_tests.install(host)
-        self.open_port(host)
+        installer.install(host)
+        open_api_port(host)
         for kind in self.kinds.values():
             if host in kind.hosts:
                 kind.install(host)
@@ -130,7 +128,7 @@ class Cluster:
     # ---- Waiting ----
 
     def silent(self, since: float) -> list[str]:
-        expect(not self.crashes, f"a thread of the test has failed: {self.crashes!r}")
+        assert not self.crashes, f"a thread of the test has failed: {self.crashes!r}"
         return [name for name, kind in self.kinds.items() if kind.record.sent < since]
 
     def await_service(self, seconds: float = 40) -> None:

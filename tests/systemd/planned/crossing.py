@@ -9,9 +9,9 @@ from typing import NamedTuple
 
 import databases
 import lavinmq
-from hosts import Host, Hosts, expect, on_each, wait_until
+from hosts import Host, Hosts, on_each, wait_until
 from planned import kinds, recovery
-from planned.campaigns import Case, bring, is_chosen
+from planned.campaigns import Case, bring
 from planned.cluster import Cluster
 from planned.reader import DATA, reader_of
 from planned.rounds import Result, Trial
@@ -177,7 +177,6 @@ SECTIONS = [
 
 
 def observe(cluster: Cluster, section: Section, facts: Facts, result: Result) -> None:
-    """The figures are the lost rows, the lost messages, and the longest time without a write."""
     prepare(cluster, facts, section.save or (lambda _: None))
     for kind in cluster.kinds.values():
         kind.record.begin()
@@ -186,11 +185,10 @@ def observe(cluster: Cluster, section: Section, facts: Facts, result: Result) ->
         cluster.await_service(60)
         losses = {name: len(kind.lost()) for name, kind in cluster.kinds.items()}
         pause_s = max(kind.record.gap_s for kind in cluster.kinds.values())
-        result.figures = f"{losses['patroni']}/{losses['lavinmq']} {pause_s:.0f} s"
+        result.details = [f"lost rows: {losses}; the longest pause: {pause_s:.0f} s"]
         result.add(1, (f"{name}: {count} confirmed rows are lost" for name, count in losses.items() if count))
-    result.details = [f"lost rows/messages, and the pause: {result.figures or 'no service'}"]
     with result.under(4):
-        expect(result.figures, "the applications do not answer")
+        assert result.details, "the applications do not answer"
         for kind in cluster.kinds.values():
             wait_until(lambda: kind.has_standbys(cluster.survivors()), 60, f"{kind.name} has its standbys")
 
@@ -202,10 +200,6 @@ def case(section: Section, column: str, has_changed: bool, lags: bool) -> Case:
     return Case(row, column, lambda _: trial)
 
 
-def cases(patterns: list[str]) -> list[Case]:
-    """A pattern matches a section, a row, or `ROW, COLUMN`."""
-    every = [case(section, column, has_changed, lags)
-             for section, has_changed, lags, column in itertools.product(SECTIONS, (False, True), (False, True), LOST)
-             if (section.save or not has_changed) and (LOST[column] or not section.needs_loss)]
-    return [x for x in every
-            if any(is_chosen(name, patterns) for name in (x.row.partition(",")[0], x.row, f"{x.row}, {x.column}"))]
+CASES = [case(section, column, has_changed, lags)
+         for section, has_changed, lags, column in itertools.product(SECTIONS, (False, True), (False, True), LOST)
+         if (section.save or not has_changed) and (LOST[column] or not section.needs_loss)]

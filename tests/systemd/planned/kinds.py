@@ -34,9 +34,9 @@ def etcd_page(host: Host) -> str:
 
 
 def follow_page(host: Host, application: str) -> None:
-    """Runs the commands that write the application's drop-in, and in the previous release also install its check."""
+    """Runs the commands that write the application's drop-in."""
     for block in re.findall(r"^```sh\n(.*?)^```$", etcd_page(host), re.M | re.S):
-        if f"/{application}.service.d" in block or f"examples/{application}-check" in block:
+        if f"/{application}.service.d" in block:
             host.shell(block)
 
 

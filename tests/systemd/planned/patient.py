@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""patient.py NAME PORT [sidecar|etcd] - a service of `test-planned truth`, with the troubles that it can have.
+"""patient.py NAME PORT [sidecar|etcd] - a service of test_truth(), with the troubles that it can have.
 
 A client sends one line. An active copy answers with its host and with a word that names the copy. Without the last
 argument, the copy is active while it runs. The file /shared/troubles/NAME-HOST has the trouble of this copy:

@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 import members
 from harness import SLOWDOWN
-from hosts import Host, Hosts, allow_ssh, expect
+from hosts import Host, Hosts, allow_ssh
 from planned.cluster import Cluster
 from planned.kinds import DOCUMENTS
 from planned.terminal import type_line
@@ -64,7 +64,7 @@ class Reader:
             line = with_ids(command, lambda n: self.cluster.hosts[n - 1].id())
             shell = ["env", f"APPLICATIONS={self.cluster.units(host)}", "SCOPE=test", "bash", "-o", "pipefail", "-c"]
             outcome = type_line(host, line, LINE_S, shell=shell)
-            expect(outcome.status == status_of(line), f"on {host}: {outcome}")
+            assert outcome.status == status_of(line), f"on {host}: {outcome}"
             outputs[host] = outputs.get(host, "") + outcome.output
         return outputs
 
@@ -116,7 +116,7 @@ class Reader:
         if outcomes[first].status != 0:
             outcomes |= {host: type_line(host, line, LINE_S) for host in others}
         for host, outcome in outcomes.items():
-            expect(outcome.status == 0 or "no leader has confirmed" in outcome.output, f"on {host}: {outcome}")
+            assert outcome.status == 0 or "no leader has confirmed" in outcome.output, f"on {host}: {outcome}"
         best = max(outcomes, key=lambda host: int(re.findall(r"revision (\d+)", outcomes[host].output)[0]))
         if best != first:
             shutil.copy(*(host.root / line.split()[-1][1:] for host in (best, first)))
@@ -160,7 +160,7 @@ class Reader:
         for number, line in (step for step, end in steps_and_keys if not any(key.endswith(end) for key in keys)):
             outcome = type_line(self.cluster.hosts[number - 1], line, LINE_S)
             commands = re.findall(r"^  (raftctl put .*\S)", outcome.output, re.M)
-            expect(outcome.status == 1 and len(commands) == 1, f"the script does not ask for its key: {outcome}")
+            assert outcome.status == 1 and len(commands) == 1, f"the script does not ask for its key: {outcome}"
             self.type(f"# on web{number}\n{commands[0]}")
 
     def start_applications(self) -> None:
@@ -169,7 +169,7 @@ class Reader:
         said = "".join(self.type(choose).values())
         named = re.findall(r"^web(\d) has to start first: ", said, re.M)
         leader = self.cluster.members[0].shell(self.cluster.kinds["patroni"].view)
-        expect(f"web{named[0]}" in leader, f"the key that Patroni reads names {leader}, and not the choice: {said}")
+        assert f"web{named[0]}" in leader, f"the key that Patroni reads names {leader}, and not the choice: {said}"
         for number, (_, line) in zip(named, steps(start_first), strict=True):
             self.type(f"# on web{number}\n{line}")
         self.type(start)

@@ -8,8 +8,8 @@ from collections.abc import Callable
 
 import members
 import readme
-from hosts import Host, Hosts, expect, on_each, wait_until
-from planned.campaigns import Case, bring, is_chosen
+from hosts import Host, Hosts, on_each, wait_until
+from planned.campaigns import Case, bring
 from planned.cluster import RAFTD, Cluster
 from planned.reader import DATA, has_data, keep_key, reader_of
 from planned.rounds import Story
@@ -126,7 +126,7 @@ def reinstalled_host(cluster: Cluster) -> None:
     reinstall(cluster, web1)
     web1.shell(f"systemctl start {cluster.units(web1)}")
     said = web1.fails(init_line(web1))
-    expect("--replace" in said, f"init is refused, but does not name invite --replace: {said}")
+    assert "--replace" in said, f"init is refused, but does not name invite --replace: {said}"
     reader_of(cluster).invite(web1, web2)
 
 
@@ -208,7 +208,7 @@ def move_to_network(cluster: Cluster, old: str, new: str) -> None:
     reader.recover("All nodes have new addresses", readdress, lambda block: block.replace("10.0.1.", new))
     reader.start_applications()
     addresses = [member["address"] for member in cluster.members[0].ctl("status")["members"]]
-    expect(all(address.startswith(new) for address in addresses), f"the members have the addresses {addresses}")
+    assert all(address.startswith(new) for address in addresses), f"the members have the addresses {addresses}"
 
 
 def new_addresses(cluster: Cluster) -> None:
@@ -226,10 +226,10 @@ def make_backups(cluster: Cluster) -> None:
 def backups(cluster: Cluster) -> None:
     make_backups(cluster)
     for host in cluster.members:
-        expect(host.show("ActiveState", "raftd-backup.timer") == "active", f"the timer runs on {host}")
+        assert host.show("ActiveState", "raftd-backup.timer") == "active", f"the timer runs on {host}"
         host.shell("systemctl start raftd-backup; raftctl check $(ls /var/lib/raftd-backups/*.backup | tail -n 1)")
     disturbed = [name for name, kind in cluster.kinds.items() if kind.record.moves() or kind.record.errors]
-    expect(not disturbed, f"a backup has disturbed {disturbed}")
+    assert not disturbed, f"a backup has disturbed {disturbed}"
 
 
 def restore(cluster: Cluster, on_new_hosts: bool = False) -> None:
@@ -247,7 +247,7 @@ def restore(cluster: Cluster, on_new_hosts: bool = False) -> None:
     outdate_primary(cluster, web3)
     before = fence(web1)
     reader.restore(reinstall_all if on_new_hosts else None)
-    expect(all(host.ctl("get", "day")["value"] == "of the backup" for host in cluster.members), "old data is served")
+    assert all(host.ctl("get", "day")["value"] == "of the backup" for host in cluster.members), "old data is served"
     expect_higher_fence(web1, before)
 
 
@@ -267,10 +267,7 @@ STORIES: list[tuple[str, str, Callable[[Cluster], None]]] = [
 
 
 def case(section: str, title: str, tell: Callable[[Cluster], None]) -> Case:
-    return Case(section, "", lambda _: Story(title, tell))
+    return Case(section, title, lambda _: Story(title, tell))
 
 
-def cases(patterns: list[str]) -> list[Case]:
-    """A pattern matches a section, or `SECTION, TITLE`."""
-    return [case(section, title, tell) for section, title, tell in STORIES
-            if is_chosen(section, patterns) or is_chosen(f"{section}, {title}", patterns)]
+CASES = [case(*story) for story in STORIES]

@@ -50,7 +50,6 @@ class Result:
     outcomes: list[Outcome] = dataclasses.field(default_factory=list)
     moves: list[str] = dataclasses.field(default_factory=list)
     details: list[str] = dataclasses.field(default_factory=list)  # a line for each service, in place of the moves
-    figures: str = ""                                             # for the table, in place of the mark
     is_restored: bool = False
     seconds: float = 0
 
@@ -69,10 +68,6 @@ class Result:
     @property
     def mark(self) -> str:
         return "FAILED " + ",".join(sorted({str(rule) for rule, _ in self.violations})) if self.violations else "ok"
-
-    @property
-    def cell(self) -> str:
-        return self.figures + "!" * bool(self.violations) if self.figures else self.mark
 
     def __str__(self) -> str:
         statuses = ",".join(str(outcome.status) for outcome in self.outcomes)

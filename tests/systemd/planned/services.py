@@ -1,4 +1,4 @@
-"""The services of `test-planned truth`: patient.py in each way to run a service, set up as the examples say."""
+"""The services of test_truth(): patient.py in each way to run a service, set up as the examples say."""
 import pathlib
 import shutil
 

@@ -5,12 +5,12 @@ import time
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
-import companions
 import observer
-import shutdowns
+import reboots
+import stories
 import units
 from harness import SLOWDOWN
-from hosts import Host, Hosts, expect, on_each, wait_until
+from hosts import Host, Hosts, on_each, wait_until
 from planned.cluster import Cluster, as_new_node
 from planned.kinds import SERVERS, Store
 from planned.steps import ASKED, MAINTAIN, OF_THE_LEADER, Step, companions_of
@@ -47,7 +47,7 @@ def slow_start(cluster: Cluster, _idle: Hosts) -> Iterator[None]:
 def busy_mount(cluster: Cluster, _idle: Hosts) -> Iterator[None]:
     """The shell outlasts the holder's lease, so that a wrong removal shows as a second mount."""
     holder = cluster.kinds["store"].place()
-    companions.forget_a_shell(holder, Store.MOUNT)
+    stories.forget_a_shell(holder, Store.MOUNT)
     try:
         yield
         ended = time.monotonic()
@@ -108,7 +108,7 @@ def dying(name: str, restless: tuple[str, ...] = ()) -> Trouble:
         try:
             yield
             good = [host for host in cluster.members if not host.run("ls", f"/run/broken-{name}", check=False)]
-            expect(good, f"{name} is broken on all hosts")
+            assert good, f"{name} is broken on all hosts"
             await_answer(cluster, name, good)
         finally:
             on_each(cluster.members, lambda host: host.run("rm", "-f", f"/run/broken-{name}"))
@@ -135,12 +135,12 @@ def slow_stop(cluster: Cluster, idle: Hosts) -> Iterator[None]:
     with observer.connect(cluster.kinds[name].place(), SERVERS[name].port) as session:
         session.settimeout(40 * SLOWDOWN)
         session.sendall(b"session\n")
-        expect(session.recv(100) == b"open\n", f"{name} opens no session")
+        assert session.recv(100) == b"open\n", f"{name} opens no session"
         yield
         said = b""
         with contextlib.suppress(OSError):
             said = session.recv(100)
-        expect(said == b"closed\n", f"{name} has not ended by itself")
+        assert said == b"closed\n", f"{name} has not ended by itself"
 
 
 def voter_without(name: str) -> Trouble:
@@ -192,7 +192,7 @@ def slow_unit(cluster: Cluster, idle: Hosts) -> Iterator[None]:
 
     for name in ("stopping", "go"):
         (cluster.shared / name).unlink(missing_ok=True)
-    shutdowns.start_slow_unit(*{*cluster.members} - {*idle})
+    reboots.start_slow_unit(*{*cluster.members} - {*idle})
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
         held = pool.submit(hold_shutdown)
         yield

@@ -8,7 +8,7 @@ from typing import NamedTuple
 import units
 from hosts import Host, Hosts, on_each, wait_until
 from planned import services
-from planned.campaigns import Case, bring, is_chosen
+from planned.campaigns import Case, bring
 from planned.cluster import Cluster
 from planned.judge import LIMIT_S, Cell, Judge
 from planned.rounds import Result, Trial
@@ -158,8 +158,9 @@ def observe(cluster: Cluster, trouble: Trouble, count: int, result: Result) -> N
     on_their_hosts([(cell, hosts) for cell, hosts in places if isinstance(cell.service, services.Lock)], "restart")
 
 
-def cases(rows: list[str]) -> list[Case]:
-    def case(trouble: Trouble, scope: str) -> Case:
-        trial = Trial(trouble.name, lambda cluster, result: observe(cluster, trouble, SCOPES[scope], result))
-        return Case(trouble.name, scope, lambda _: trial)
-    return [case(trouble, scope) for trouble in TROUBLES for scope in trouble.scopes if is_chosen(trouble.name, rows)]
+def case(trouble: Trouble, scope: str) -> Case:
+    trial = Trial(trouble.name, lambda cluster, result: observe(cluster, trouble, SCOPES[scope], result))
+    return Case(trouble.name, scope, lambda _: trial)
+
+
+CASES = [case(trouble, scope) for trouble in TROUBLES for scope in trouble.scopes]

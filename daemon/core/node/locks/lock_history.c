@@ -38,7 +38,6 @@ static void record_free(struct lock_record *r)
     mem_free(r);
 }
 
-/* cppcheck-suppress unknownMacro */
 TREE_FUNCTIONS(lock_records, lock_record, link, compare_by_name)
 TREE_CLEAR(lock_records, lock_record, link, record_free)
 

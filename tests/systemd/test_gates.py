@@ -1,9 +1,7 @@
 """The gates: no unit starts while an earlier one is down, and none is freed too early. tests/vm has real disks."""
-from collections.abc import Callable
-
 import stories
 import units
-from hosts import Host, Hosts, expect, wait_until
+from hosts import Host, wait_until
 from stories import ENABLED, LOCK, NAME, await_run, holder_of, runs, service, story
 
 WHERE = "/srv/my data"
@@ -16,7 +14,7 @@ FILES = {"disk.service": f"{ONESHOT}ExecStart=/bin/true\n",
          "app.service": service(more=f"ExecStartPre=touch '{WHERE}/written'")}
 
 
-def boot_of_a_holder(hosts: Hosts) -> str:
+def test_boot_of_a_holder(hosts):
     """The boot's own job for the service is due at the moment when the first unit is up."""
     files = {**FILES, "disk.service": f"{ONESHOT}ExecStart=sh -c 'touch /run/disk; sleep 1'\n",
              "late.service": f"{ONESHOT}ExecStart=sh -c 'until [ -e /run/disk ]; do sleep 0.05; done'\n" + ENABLED,
@@ -27,24 +25,22 @@ def boot_of_a_holder(hosts: Hosts) -> str:
         holder.reboot()
         units.await_holder([holder], NAME)
         holder.run("test", "-e", f"{WHERE}/written")
-        expect(not (holder.root / WHERE[1:] / "written").exists(), "the service has written below its mount")
-    return "the service has waited for its mount"
+        assert not (holder.root / WHERE[1:] / "written").exists(), "the service has written below its mount"
 
 
-def starts_by_hand(hosts: Hosts) -> str:
+def test_starts_by_hand(hosts):
     with story(hosts, FILE, FILES) as (holder, standby):
         holder.shell(f"raftctl pause {NAME}; systemctl stop app '{MOUNT}' disk; systemctl start app '{MOUNT}'")
-        expect(not runs(holder, "app") and not runs(holder, MOUNT), "a unit has started without the first one")
+        assert not runs(holder, "app") and not runs(holder, MOUNT), "a unit has started without the first one"
         holder.shell("systemctl start disk; systemctl start app")
-        expect(not runs(holder, "app"), "the service has started without its mount")
+        assert not runs(holder, "app"), "the service has started without its mount"
         holder.shell(f"systemctl start '{MOUNT}'; systemctl start app")
-        expect(runs(holder, "app"), "the units do not start by hand in their order")
+        assert runs(holder, "app"), "the units do not start by hand in their order"
         holder.shell(f"raftctl resume {NAME}")
-        expect(not (holder.root / WHERE[1:] / "written").exists(), "the service has written below its mount")
-    return "in a pause, each unit has started only after the earlier ones"
+        assert not (holder.root / WHERE[1:] / "written").exists(), "the service has written below its mount"
 
 
-def stops_by_hand(hosts: Hosts) -> str:
+def test_stops_by_hand(hosts):
     """The service has no file open, so the mount is not busy. It writes once more when it is stopped."""
     files = {**FILES, "app.service": service(more=f"ExecStopPost=touch '{WHERE}/last'")}
     with story(hosts, FILE, files) as (holder, standby):
@@ -56,20 +52,19 @@ def stops_by_hand(hosts: Hosts) -> str:
             wait_until(lambda: holder.show("InvocationID", "app") != before, 30, f"the service restarts with {unit}")
             await_run(holder, MOUNT, "app")
             holder.run("systemctl", "stop", unit)
-            expect(not runs(holder, "app") and not runs(holder, MOUNT), f"a unit runs above {unit}")
+            assert not runs(holder, "app") and not runs(holder, MOUNT), f"a unit runs above {unit}"
             holder.shell(f"systemctl start disk; systemctl start '{MOUNT}'; systemctl start app")
-        expect(not (holder.root / WHERE[1:] / "last").exists(), "the service has written below its mount")
+        assert not (holder.root / WHERE[1:] / "last").exists(), "the service has written below its mount"
         holder.run("umount", WHERE)
         wait_until(lambda: not runs(holder, "app"), 30, "the service stops after umount")
         holder.ctl("resume", NAME)
-        expect(holder_of(holder)["fence"] == fence, "the lock has moved")
+        assert holder_of(holder)["fence"] == fence, "the lock has moved"
         units.write_file(standby, NAME, FILE.replace("unit = app.service\n", ""))
         said = standby.shell(stories.DRY_RUN)
-        expect("also run only on the holder" not in said, f"its old gate has made a unit a companion: {said}")
-    return "in a pause, the later units have stopped first"
+        assert "also run only on the holder" not in said, f"its old gate has made a unit a companion: {said}"
 
 
-def busy_mount_after_a_stop(hosts: Hosts) -> str:
+def test_busy_mount_after_a_stop(hosts):
     """systemd ends raftctl, and then its ExecStopPost=."""
     def is_shown() -> bool:
         return "LEFTOVER" in standby.shell("raftctl locks")
@@ -85,7 +80,7 @@ def busy_mount_after_a_stop(hosts: Hosts) -> str:
             stories.await_move(holder, standby)
             wait_until(lambda: "stuck: " in holder.journal(leftover) and is_shown(), 30, "LEFTOVER goes on")
             holder.run("systemctl", "start", LOCK)
-            expect(holder.show("ActiveState", leftover) == "inactive", "two units look after the mount")
+            assert holder.show("ActiveState", leftover) == "inactive", "two units look after the mount"
             stories.await_status(holder, "is used by")
             holder.shell(f"systemctl reload {LOCK}; systemctl stop {LOCK}")
             await_run(holder, leftover, MOUNT)
@@ -93,10 +88,9 @@ def busy_mount_after_a_stop(hosts: Hosts) -> str:
         finally:
             holder.run("systemctl", "stop", "forgotten")
         wait_until(lambda: not (runs(holder, MOUNT) or runs(holder, leftover) or is_shown()), 30, "the mount is gone")
-    return "LEFTOVER has ended only with the mount"
 
 
-def two_crashes(hosts: Hosts) -> str:
+def test_two_crashes(hosts):
     """The gate skips the restart of the second service, so raftctl has to start it."""
     files = {"db.service": service(more="Restart=always\nRestartSec=2"), "app.service": service(more="Restart=always")}
     with story(hosts, "unit = db app\n", files) as (holder, standby):
@@ -105,34 +99,32 @@ def two_crashes(hosts: Hosts) -> str:
                      "systemctl kill -s KILL app")
         wait_until(lambda: len(stories.lines(holder, "starts")) == before + 2, 30, "both services start again")
         await_run(holder, "db", "app")
-        expect(units.await_holder([holder, standby], NAME) == holder and holder_of(holder)["fence"] == fence,
-               "the lock has moved")
-    return "the lock has stayed"
+        assert units.await_holder([holder, standby], NAME) == holder and holder_of(holder)["fence"] == fence, \
+            "the lock has moved"
 
 
-def barrier_without_its_tool(hosts: Hosts) -> str:
+def test_barrier_without_its_tool(hosts):
     host = hosts[0]
     file = f"unit = raftd-drbd@db\nunit = {MOUNT}\n"
     stories.prepare(host, file + "reset-after = 1m\n", FILES)
     try:
         said = host.fails(stories.DRY_RUN)
-        expect("cannot be used in a container" in said, said)
+        assert "cannot be used in a container" in said, said
         units.write_file(host, NAME, file)
         mounts = host.journal(MOUNT).count("Mounted")
         host.run("systemctl", "start", LOCK)
         stories.await_status(host, "outside .*raftd-drbd@db.service")
-        expect("Install drbd-utils" in host.journal("raftd-drbd@db"), host.journal("raftd-drbd@db"))
-        expect(host.journal(MOUNT).count("Mounted") == mounts, "the disk was mounted")
+        assert "Install drbd-utils" in host.journal("raftd-drbd@db"), host.journal("raftd-drbd@db")
+        assert host.journal(MOUNT).count("Mounted") == mounts, "the disk was mounted"
     finally:
         stories.clean_up(host, FILES)
-    return "nothing was mounted, and a container has refused reset-after"
 
 
-def freed_units(hosts: Hosts) -> str:
+def test_freed_units(hosts):
     """The steps of the manual for one unit, and then for the lock. A step that is too early is refused."""
     def is_refused(host: Host) -> None:
         said = host.fails(f"{FREE} && systemctl start app db")
-        expect("so their gates stay" in said, said)
+        assert "so their gates stay" in said, said
 
     files = {"db.service": service("Wants=part.service"), "part.service": service(), "app.service": service()}
     with story(hosts, "unit = db app\n", files) as (first, second):
@@ -152,12 +144,7 @@ def freed_units(hosts: Hosts) -> str:
         is_refused(first)
         second.ctl("resume", NAME)
         second.shell(f"systemctl disable --now {LOCK}")
-        said = first.shell(f"{FREE} && systemctl start db")
+        first.shell(f"{FREE} && systemctl start db")
         await_run(first, "db", "part")
         second.run("systemctl", "start", "db", "app")
-        expect(not runs(second, "db") and not runs(second, "app"), "the other host keeps its gates")
-    return f"{said.count('can start')} units were freed, and only when no host had them"
-
-
-TESTS: list[Callable[[Hosts], str]] = [boot_of_a_holder, starts_by_hand, stops_by_hand, busy_mount_after_a_stop,
-                                       two_crashes, barrier_without_its_tool, freed_units]
+        assert not runs(second, "db") and not runs(second, "app"), "the other host keeps its gates"

@@ -1,12 +1,14 @@
 """Package managers and needrestart on hosts that have units under a lock."""
 import contextlib
 import subprocess
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 
-import companions
+import pytest
+import shared_database
 import stories
 import units
-from hosts import Host, Hosts, expect, wait_until
+from hosts import Host, wait_until
+from installer import expect_needrestart_to_spare, force_debian
 from stories import LOCK, NAME, await_move, await_run, await_status, runs, service, status, story
 
 # A script of a package stays at this line until the test lets it go on.
@@ -55,7 +57,7 @@ def installing(host: Host, command: str) -> Iterator[None]:
                 said = process.communicate(timeout=120)[0]
             finally:
                 process.kill()
-        expect(has_waited and process.returncode == 0, said)
+        assert has_waited and process.returncode == 0, said
 
 
 def await_out(host: Host, why: str, program: str) -> None:
@@ -64,28 +66,29 @@ def await_out(host: Host, why: str, program: str) -> None:
 
     wait_until(lambda: not has_started(), 30, f"{host} has stopped {program}")
     wait_until(lambda: has_started() or why in status(host), 30, f"{host} is out: {why}")
-    expect(not has_started(), f"{host} has started {program} during the installation")
+    assert not has_started(), f"{host} has started {program} during the installation"
     wait_until(lambda: why in host.shell("raftctl locks"), 30, "raftctl locks has the reason")
 
 
-def reinstallation(hosts: Hosts) -> str:
+@pytest.mark.soak
+def test_reinstallation(hosts):
     """Debian's PostgreSQL. Two servers on the shared disk would fail the count of rows."""
     package = "postgresql-" + hosts[0].run("ls", "/etc/postgresql").strip()
     why, rows = f"dpkg is installing {package}", []
 
     def serves(host: Host) -> None:
         rows.append(host)
-        companions.add_row(hosts, host, len(rows))
+        shared_database.add_row(hosts, host, len(rows))
         files = host.shell("for pid in $(pidof postgres); do readlink /proc/$pid/exe || true; done")
-        expect("(deleted)" not in files, f"{host} runs a deleted file")
+        assert "(deleted)" not in files, f"{host} runs a deleted file"
 
-    with companions.postgresql_story(hosts) as (first, second):
+    with shared_database.postgresql_story(hosts) as (first, second):
         command = f"{APT} {repack(first, package)}"
         with installing(first, command):  # with a standby
             await_move(first, second)
             await_out(first, why, "postgres")
             serves(second)
-        expect(units.await_holder([first, second], NAME) == second, "the lock stays on the standby")
+        assert units.await_holder([first, second], NAME) == second, "the lock stays on the standby"
         first.run("systemctl", "stop", LOCK)
         with installing(second, command):  # without one
             await_out(second, why, "postgres")
@@ -96,13 +99,12 @@ def reinstallation(hosts: Hosts) -> str:
         with installing(second, command):  # in a pause
             wait_until(lambda: not second.run("pidof", "postgres", check=False), 30, "the package has stopped it")
             await_status(first, f"paused on {second}")
-            expect(not first.run("pidof", "postgres", check=False), "the standby starts nothing")
-        expect(f"runs on {second}" in first.shell(f"raftctl resume {NAME}"), "the lock has stayed")
+            assert not first.run("pidof", "postgres", check=False), "the standby starts nothing"
+        assert f"runs on {second}" in first.shell(f"raftctl resume {NAME}"), "the lock has stayed"
         serves(second)
-    return "with a standby, without one and in a pause, it ran once, and from no deleted file"
 
 
-def installation_on_a_standby(hosts: Hosts) -> str:
+def test_installation_on_a_standby(hosts):
     """Only its scripts show that the package has to do with the unit. Its postinst meets a closed gate."""
     with story(hosts, "unit = app.service\n", APP) as (holder, standby):
         own = build_deb(standby, "vendor", preinst=f'[ "$1" = install ] || {{ {WAITS}; }}', prerm="systemctl stop app",
@@ -110,10 +112,10 @@ def installation_on_a_standby(hosts: Hosts) -> str:
         before = status(holder)
         for host in (holder, standby):
             host.run("dpkg", "-i", own)
-        expect(units.await_holder([holder, standby], NAME) == holder and status(holder) == before, "a restart stays")
+        assert units.await_holder([holder, standby], NAME) == holder and status(holder) == before, "a restart stays"
         with installing(standby, f"dpkg -i {own}"):
             await_out(standby, "dpkg is installing vendor", "flock")
-            expect("" != holder.fails(f"raftctl step-down --lock {NAME}"), "the lock does not go there")
+            assert "" != holder.fails(f"raftctl step-down --lock {NAME}"), "the lock does not go there"
         units.await_holder([holder, standby], NAME)
 
         with installing(standby, f"dpkg -i {own}; [ $? = 137 ]"):
@@ -124,18 +126,12 @@ def installation_on_a_standby(hosts: Hosts) -> str:
         units.await_holder([holder, standby], NAME)
 
         with installing(standby, "dpkg -i " + build_deb(standby, "unrelated", postinst=WAITS)):
-            expect(stories.step_down([holder, standby]) == standby, "another package keeps no host out")
+            assert stories.step_down([holder, standby]) == standby, "another package keeps no host out"
         for host in (holder, standby):
             host.run("dpkg", "--purge", "vendor", "unrelated")
-    return "it is out for its own package, also after a kill of dpkg, but not for another one"
 
 
-def force_debian(host: Host) -> str:
-    """Debian 12's rpm installs nothing without this option, and other ones do not have it."""
-    return "--force-debian" if "--force-debian" in host.run("rpm", "--help") else ""
-
-
-def rpm(hosts: Hosts) -> str:
+def test_rpm(hosts):
     """Debian's rpm has its database in the home directory, unless it is told otherwise."""
     spec = "Name: vendor\nVersion: 1\nRelease: 1\nSummary: x\nLicense: MIT\nBuildArch: noarch\n%description\n%files\n"
     with story(hosts, "unit = app.service\n", APP) as (holder, standby):
@@ -146,24 +142,11 @@ def rpm(hosts: Hosts) -> str:
         force = force_debian(holder)
         with installing(holder, f"rpm --dbpath /var/lib/rpm -i --force {force} --nodeps /root/noarch/vendor*"):
             await_out(holder, "rpm is installing packages, and a unit has stopped", "flock")
-            expect(not runs(holder, "app"), "the unit stays down")
+            assert not runs(holder, "app"), "the unit stays down"
         await_run(holder, "app")
-    return "the unit started when the transaction had ended"
 
 
-def expect_needrestart_to_spare(host: Host, *names: str) -> None:
-    """The programs of these units were replaced."""
-    before = [host.show("MainPID", name) for name in names]
-    said = host.shell("needrestart -r a -l")
-    expect([host.show("MainPID", name) for name in names] == before, f"needrestart has restarted them: {said}")
-    expect(all(f"systemctl restart {name}.service" in said.partition("deferred")[2] for name in names), said)
-
-
-def needrestart(hosts: Hosts) -> str:
+def test_needrestart(hosts):
     with story(hosts, "unit = app.service\n", APP) as (holder, _):
         holder.install()
         expect_needrestart_to_spare(holder, "raftd", LOCK)
-    return "it lists raftd and the lock, and restarts neither"
-
-
-TESTS: list[Callable[[Hosts], str]] = [reinstallation, installation_on_a_standby, rpm, needrestart]

@@ -4,13 +4,14 @@ import shutil
 from collections.abc import Callable
 
 import gate_files
-import installations
+import images
+import installer
 import members
-import package_tests
+import pytest
 import readme
 import units
 from harness import ROOT
-from hosts import Host, Hosts, Load, expect, told
+from hosts import Host, Load
 
 PAGE = "docs/installing.md"
 BASE = ("Name: base\nVersion: 1\nRelease: 1\nSummary: x\nLicense: MIT\nBuildArch: noarch\n"
@@ -21,8 +22,8 @@ ZONE = "/etc/firewalld/zones/members.xml"
 
 def rpm(host: Host, command: str) -> str:
     """A scriptlet that fails is only a warning for rpm."""
-    said = host.shell("cd /root; umask 077; " + command.replace("rpm", f"rpm {installations.force_debian(host)}", 1))
-    expect("warning" not in said and "error" not in said, said)
+    said = host.shell("cd /root; umask 077; " + command.replace("rpm", f"rpm {installer.force_debian(host)}", 1))
+    assert "warning" not in said and "error" not in said, said
     return said
 
 
@@ -51,28 +52,38 @@ def build_later_version(host: Host) -> str:
     return "/shared/later.rpm"
 
 
-def rpm_installation(hosts: Hosts) -> str:
+def install_and_form(hosts):
     for host in hosts:
-        package_tests.forget_raftd(host)
+        shutil.copy(images.release_files()["rpm"], host.root / "root")
         prepare_rpm(host)
-        package_tests.expect_first_installation(host, install(host))
-        package_tests.expect_only_raftd_enabled(host)
-        expect(host.modes("/etc/raftd", "/etc/raftd/locks") == ["root:root 755"] * 2, "the modes of the directories")
-    expect(len({host.id() for host in hosts}) == len(hosts), "ids differ")
+        installer.expect_first_installation(host, install(host))
+        installer.expect_only_raftd_enabled(host)
+        assert host.modes("/etc/raftd", "/etc/raftd/locks") == ["root:root 755"] * 2, "the modes of the directories"
+    assert len({host.id() for host in hosts}) == len(hosts), "ids differ"
     members.form(hosts)
+
+
+pytestmark = [pytest.mark.soak, pytest.mark.hosts(set_up=install_and_form)]
+
+
+def test_installation(hosts):
     hosts[1].reboot()
     members.await_voters(hosts)
     for host in hosts:
         members.check_files(host)
         host.run("rpm", "--verify", "raftd")
     hosts[0].run("systemctl", "start", "raftd-backup")
-    return "the README's lines form a cluster with TLS; a reboot and a backup"
 
 
-def rpm_under_a_lock(hosts: Hosts) -> str:
-    said = units.step_downs(hosts)
+def test_under_a_lock(hosts):
+    units.step_downs(hosts)
     units.free_the_units(hosts)
-    return said
+
+
+def enable_a_lock(hosts):
+    for host in hosts:
+        units.write_file(host, "kept", "address = 10.0.0.109/24\n")
+        host.run("systemctl", "enable", "--now", "raftd-lock@kept")
 
 
 def change_version(host: Host, change: Callable[[], str]) -> str:
@@ -82,36 +93,34 @@ def change_version(host: Host, change: Callable[[], str]) -> str:
 
     before, version = state(), host.run("rpm", "-q", "raftd")
     said = change()
-    expect(host.run("rpm", "-q", "raftd") != version, "another version is installed")
-    expect(state() == before, f"{before} has become {state()}")
-    expect("raftctl maintain" in said and "keep their locks" in said and "raftctl init" not in said, said)
+    assert host.run("rpm", "-q", "raftd") != version, "another version is installed"
+    assert state() == before, f"{before} has become {state()}"
+    assert "raftctl maintain" in said and "keep their locks" in said and "raftctl init" not in said, said
     return said
 
 
-def rpm_upgrade(hosts: Hosts) -> str:
+def test_upgrade(hosts):
     """The operator has changed a mode, and has disabled raftd on one host."""
     later = build_later_version(hosts[0])
     hosts[0].shell("chgrp raftd /etc/raftd; chmod 750 /etc/raftd; systemctl disable raftd")
-    for host in hosts:
-        units.write_file(host, "kept", "address = 10.0.0.109/24\n")
-        host.run("systemctl", "enable", "--now", "raftd-lock@kept")
-    with Load(hosts[:1]) as load:
+    enable_a_lock(hosts)
+    with Load(hosts[:1]):
         for host in hosts:
             said = change_version(host, lambda: rpm(host, f"rpm -U --nosignature {later}"))
-        installations.expect_needrestart_to_spare(hosts[0], "raftd", "raftd-lock@kept")
+        installer.expect_needrestart_to_spare(hosts[0], "raftd", "raftd-lock@kept")
         pid = hosts[1].show("MainPID")
         hosts[1].shell(re.findall(r"^  (raftctl maintain .*)", said, re.M)[0])
-        expect(hosts[1].show("MainPID") != pid, "maintain restarts raftd")
+        assert hosts[1].show("MainPID") != pid, "maintain restarts raftd"
         for host in hosts:
             change_version(host, lambda: from_the_manual(host, "--oldpackage"))
     hosts[0].run("systemctl", "enable", "raftd")
-    return f"up and down without a restart: {told(load)}"
 
 
-def rpm_removal(hosts: Hosts) -> str:
+def test_removal(hosts):
     """The host holds a lock, and has the CA's key. The new installation has no documentation."""
     host = hosts[0]
     host.ctl("put", "kept", "v")
+    enable_a_lock(hosts)
     for other in hosts[1:]:
         other.run("systemctl", "disable", "--now", "raftd-lock@kept")
     units.await_holder([host], "kept")
@@ -119,41 +128,34 @@ def rpm_removal(hosts: Hosts) -> str:
     gate_files.write(host.root, ZONE[1:], '<zone>\n  <service name="raftd"/>\n</zone>\n')
     before, files = host.shell(KEPT), host.run("rpm", "-ql", "raftd").splitlines()
     said = from_the_manual(host, "rpm -e")
-    expect(all(words in said for words in (gate_files.PATH, ZONE, "raftd-lock@kept.service", "are kept")), said)
-    expect(not host.run("pidof", "raftd", "raftctl", check=False), "raftd and the lock have stopped")
-    expect("10.0.0.109" not in host.run("ip", "address"), "the address of the lock is gone")
+    assert all(words in said for words in (gate_files.PATH, ZONE, "raftd-lock@kept.service", "are kept")), said
+    assert not host.run("pidof", "raftd", "raftctl", check=False), "raftd and the lock have stopped"
+    assert "10.0.0.109" not in host.run("ip", "address"), "the address of the lock is gone"
     left = [file for file in files if (host.root / file[1:]).exists()]
-    expect(not left and not host.run("find", "/etc/systemd/system", "-name", "raftd*", "-type", "l"), left)
-    expect(host.shell(KEPT) == before and (host.root / "var/lib/raftd/log/data.mdb").exists(), "keys and data stay")
+    assert not left and not host.run("find", "/etc/systemd/system", "-name", "raftd*", "-type", "l"), left
+    assert host.shell(KEPT) == before and (host.root / "var/lib/raftd/log/data.mdb").exists(), "keys and data stay"
 
     host.run("rm", "-r", ZONE, f"/{gate_files.ATTACHED}/{gate_files.UNIT}.d")
     said = rpm(host, "rpm -U --nosignature --excludedocs raftd-*.rpm")
-    expect("are kept" in said and host.shell(KEPT) == before, said)
-    expect((host.root / "usr/share/licenses/raftd/libraries/glibc.copyright").exists(), "the licences are no docs")
-    package_tests.expect_only_raftd_enabled(host)
+    assert "are kept" in said and host.shell(KEPT) == before, said
+    assert (host.root / "usr/share/licenses/raftd/libraries/glibc.copyright").exists(), "the licences are no docs"
+    installer.expect_only_raftd_enabled(host)
     host.run("systemctl", "start", "raftd")
     members.await_voters(hosts)
-    expect(host.ctl("get", "kept")["value"] == "v", "the value is still there")
-    return "configuration, keys and data stay, and a new installation continues with them"
+    assert host.ctl("get", "kept")["value"] == "v", "the value is still there"
 
 
-def rpm_on_an_old_kernel(hosts: Hosts) -> str:
+def test_on_an_old_kernel(hosts):
     host = hosts[0]
     said = host.shell("setarch --uname-2.6 rpm -U --nosignature --replacepkgs "
-                      f"{installations.force_debian(host)} /root/raftd-*.rpm")
-    expect("runs Linux 2.6" in said and "5.8 or later" in said, said)
-    return "it warns"
+                      f"{installer.force_debian(host)} /root/raftd-*.rpm")
+    assert "runs Linux 2.6" in said and "5.8 or later" in said, said
 
 
-def from_rpm_to_deb(hosts: Hosts) -> str:
-    """The later tests need the Debian package."""
+def test_from_rpm_to_deb(hosts):
+    """The Debian package continues with the data."""
     for host in hosts:
         from_the_manual(host, "rpm -e")
         host.install()
-        host.shell("rm /etc/raftd/locks/kept.conf; systemctl enable --now raftd")
+        host.shell("systemctl enable --now raftd")
         members.await_voters(hosts)
-    return "the Debian package continues with the data"
-
-
-TESTS: list[Callable[[Hosts], str]] = [rpm_installation, rpm_under_a_lock, rpm_upgrade, rpm_removal,
-                                       rpm_on_an_old_kernel, from_rpm_to_deb]

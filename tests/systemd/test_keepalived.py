@@ -1,33 +1,33 @@
 """From Debian's keepalived to raftd, by the files and the steps of docs/migrating.md."""
 import contextlib
 import http.client
-import itertools
 import re
 import threading
-import time
 from collections.abc import Iterator
 
+import pytest
 from harness import ROOT, SLOWDOWN
-from hosts import Host, Hosts, expect, wait_until
+from hosts import Host, Hosts, wait_until
 from observer import enter_network
 from units import await_holder, await_status, has_address, write_file
 
+pytestmark = pytest.mark.soak
+
 ADDRESS, LOCK = "10.0.0.100", "raftd-lock@web"
 NOTIFY = "etc/keepalived/notify.sh"
-
-Answers = list[tuple[float, str]]  # when, and the name of the host
+Answers = list[str]  # the names of the hosts
 
 
 def example(name: str) -> str:
     page = (ROOT / "docs/migrating.md").read_text()
     found: list[str] = re.findall(rf"^<!-- example: {name} -->\n```\w*\n(.*?)^```$", page, re.M | re.S)
-    expect(len(found) == 1, f"docs/migrating.md has one example with the name {name}")
+    assert len(found) == 1, f"docs/migrating.md has one example with the name {name}"
     return found[0]
 
 
 @contextlib.contextmanager
 def client(beside: Host) -> Iterator[Answers]:
-    """Asks the floating address, each time with a new connection."""
+    """Asks the virtual IP, each time with a new connection."""
     answers: Answers = []
     ends = threading.Event()
 
@@ -37,8 +37,7 @@ def client(beside: Host) -> Iterator[Answers]:
             with contextlib.suppress(OSError, http.client.HTTPException), \
                     contextlib.closing(http.client.HTTPConnection(ADDRESS, timeout=0.25 * SLOWDOWN)) as connection:
                 connection.request("GET", "/")
-                name = connection.getresponse().read().decode()
-                answers.append((time.monotonic(), name))
+                answers.append(connection.getresponse().read().decode())
 
     thread = threading.Thread(target=ask, daemon=True)
     thread.start()
@@ -51,7 +50,7 @@ def client(beside: Host) -> Iterator[Answers]:
 
 def await_answer(answers: Answers, host: Host) -> None:
     count = len(answers)
-    wait_until(lambda: len(answers) > count and answers[-1][1] == host.name, 70, f"{host} answers the client")
+    wait_until(lambda: len(answers) > count and answers[-1] == host.name, 70, f"{host} answers the client")
 
 
 def owners(hosts: Hosts) -> Hosts:
@@ -74,39 +73,31 @@ def start_keepalived(host: Host, is_master: bool) -> None:
     wait_until(lambda: roles(host)[-1:] == [f"INSTANCE web {role}"], 30, f"keepalived on {host} is {role}")
 
 
-def from_keepalived(hosts: Hosts) -> str:
+def test_from_keepalived(hosts):
     master = hosts[0]
-    master.ctl("forget", "web", check=False)  # its failures in earlier tests would lengthen the wait of `prefer`
     for host in hosts:
-        host.shell("rm -f /etc/systemd/system.attached/*.d/zz-raftd-*@web.conf; systemctl daemon-reload")  # of units.py
         start_keepalived(host, host == master)
     with client(hosts[2]) as answers:
         await_answer(answers, master)
         for host in reversed(hosts):
-            expect(owners(hosts) == [master], f"before the steps on {host}, the address is on {owners(hosts)}")
+            assert owners(hosts) == [master], f"before the steps on {host}, the address is on {owners(hosts)}"
             write_file(host, "web", example("keepalived"))
             host.shell(example("switch"))
             if host != master:
                 await_status(host, f"has {ADDRESS} on the network", LOCK)
         wait_until(lambda: await_holder(hosts, "web") == master, 70, "the preferred host holds the lock")
         await_answer(answers, master)
-    expect(roles(master)[-1] == "INSTANCE web MASTER", roles(master))
-    after = []
+    assert roles(master)[-1] == "INSTANCE web MASTER", roles(master)
     for host in hosts:
         host.reboot()
-        expect(host.show("ActiveState", "keepalived") == "inactive", f"keepalived is back on {host}")
+        assert host.show("ActiveState", "keepalived") == "inactive", f"keepalived is back on {host}"
         wait_until(lambda: owners(hosts) == [await_holder(hosts, "web")], 70, "only the holder has the address")
         wait_until(lambda: hosts[2].run("curl", "-sm1", ADDRESS, check=False), 30, "the address serves")
-        after.append(owners(hosts))
     for host in hosts:
         host.run("systemctl", "disable", "--now", LOCK, "nginx")
-    gap = max(b[0] - a[0] for a, b in itertools.pairwise(answers))
-    order = [name for name, _ in itertools.groupby(name for _, name in answers)]
-    return f"{len(answers)} answers from {', '.join(order)}, longest gap {1000 * gap:.0f} ms; " \
-           f"after each reboot the address is on {after}"
 
 
-def check_starts_nginx(hosts: Hosts) -> str:
+def test_check_starts_nginx(hosts):
     """The usual script of keepalived. Its sleep outlasts the check's time limit."""
     def masters() -> list[str]:
         return [host.run("pgrep", "-f", "^nginx: master", check=False) for host in hosts]
@@ -118,13 +109,9 @@ def check_starts_nginx(hosts: Hosts) -> str:
     before = masters()
     holder.run("raftctl", "step-down", "--lock", "web")
     wait_until(lambda: await_holder(hosts, "web") != holder, 30, "the lock moves")
-    expect(all(before) and masters() == before, f"each host keeps its nginx: {before}, {masters()}")
+    assert all(before) and masters() == before, f"each host keeps its nginx: {before}, {masters()}"
     said = re.findall(r"the check has started nginx.*", holder.journal(LOCK))
-    expect(said, "the journal says what the check has started")
+    assert said, "the journal says what the check has started"
     for host in hosts:
         host.run("systemctl", "stop", LOCK)
     wait_until(lambda: not any(masters()), 30, "nginx ends with the unit of the lock")
-    return f"'{said[-1]}'"
-
-
-TESTS = [from_keepalived, check_starts_nginx]

@@ -1,11 +1,8 @@
 """A lock is held only while its service works, and it stays while systemd mends that in good time."""
-import time
-from collections.abc import Callable
-
 import stories
 import units
 from harness import SLOWDOWN
-from hosts import Hosts, expect, wait_until
+from hosts import wait_until
 from stories import NAME, await_move, await_status, service, state_of, status, story
 
 UNLESS_BROKEN = "sh -c '! test -e /run/broken && exec sleep infinity'"
@@ -13,40 +10,36 @@ NOTIFIES = "Type=notify\nNotifyAccess=all\nTimeoutStartSec=infinity"
 READY_UNLESS_SLOW = "sh -c 'while test -e /run/slow; do sleep 0.1; done; systemd-notify --ready; exec sleep infinity'"
 
 
-def restart_loop(hosts: Hosts) -> str:
+def test_restart_loop(hosts):
     """systemd's own limit of starts is never reached."""
     files = {"app.service": service(more="Restart=always\nRestartSec=5", command=UNLESS_BROKEN)}
     with story(hosts, "unit = app\n", files) as (holder, standby):
         holder.shell("touch /run/broken; systemctl kill -s KILL app")
-        began = time.monotonic()
         wait_until(lambda: state_of(standby) == "starting", 5, "the lock is starting")
         said = standby.shell("raftctl locks")
-        expect("app.service has " in said, said)
+        assert "app.service has " in said, said
 
         def has_moved() -> bool:
             state = standby.ctl("is-leader", "--lock", NAME, check=False)
-            expect(state["state"] != "held" or state["is_leader"], f"no view says held: {state}")
+            assert state["state"] != "held" or state["is_leader"], f"no view says held: {state}"
             return bool(state["is_leader"])
 
         wait_until(has_moved, 25, "the lock moves")
-        took = time.monotonic() - began
-        expect("app.service has not stayed up" in holder.journal(stories.LOCK), holder.journal(stories.LOCK))
+        assert "app.service has not stayed up" in holder.journal(stories.LOCK), holder.journal(stories.LOCK)
         holder.run("rm", "/run/broken")
-    return f"moved after {took:.0f} s, and was never held meanwhile"
 
 
-def hanging_start(hosts: Hosts) -> str:
+def test_hanging_start(hosts):
     files = {"app.service": service(more=NOTIFIES, command=READY_UNLESS_SLOW)}
     with story(hosts, f"unit = app\ncheck = true\ncheck-start = {2 * SLOWDOWN:.0f}s\n", files) as (holder, standby):
         standby.run("touch", "/run/slow")
         holder.ctl("step-down", "--lock", NAME, "--no-wait")
-        said = await_status(standby, "app.service has not started within")
+        await_status(standby, "app.service has not started within")
         await_move(standby, holder)
         standby.run("rm", "/run/slow")
-    return f"'{said}'"
 
 
-def reexec_during_a_start(hosts: Hosts) -> str:
+def test_reexec_during_a_start(hosts):
     with story(hosts, "unit = app\n", {"app.service": service(more=NOTIFIES, command=READY_UNLESS_SLOW)}) as (old, new):
         new.run("touch", "/run/slow")
         old.ctl("step-down", "--lock", NAME, "--no-wait")
@@ -54,20 +47,18 @@ def reexec_during_a_start(hosts: Hosts) -> str:
         before = stories.holder_of(new)["fence"], new.show("InvocationID", "app")
         new.shell("systemctl daemon-reexec; rm /run/slow")
         units.await_holder([old, new], NAME)
-        expect((stories.holder_of(new)["fence"], new.show("InvocationID", "app")) == before, status(new))
-    return "the lock has stayed"
+        assert (stories.holder_of(new)["fence"], new.show("InvocationID", "app")) == before, status(new)
 
 
-def hanging_standby(hosts: Hosts) -> str:
+def test_hanging_standby(hosts):
     with story(hosts, "unit = app\n", {"app.service": service()}) as (holder, standby):
         with units.systemd_hangs(standby):
             wait_until(lambda: "systemd does not answer" in holder.shell("raftctl locks"), 20, "the standby is out")
             holder.fails(f"raftctl step-down --lock {NAME}")
-        expect(units.await_holder([holder, standby], NAME) == holder, "it returns to the line")
-    return "it was out, and returned"
+        assert units.await_holder([holder, standby], NAME) == holder, "it returns to the line"
 
 
-def idle_service_of_a_socket(hosts: Hosts) -> str:
+def test_idle_service_of_a_socket(hosts):
     """The service ends when it is idle, and the next client starts it again."""
     serve = "perl -e 'open S, \"+<&=3\"; $$r = \"\"; vec($$r, 3, 1) = 1; " \
             "accept C, S while select $$x = $$r, \"\", \"\", 1'"
@@ -78,11 +69,10 @@ def idle_service_of_a_socket(hosts: Hosts) -> str:
             wait_until(lambda: not stories.runs(holder, "app"), 30, "the service ends")
             holder.shell("echo >/dev/tcp/127.0.0.1/7000")
             wait_until(lambda: len(stories.lines(holder, "starts")) == starts, 30, "a client starts the service")
-        expect(stories.holder_of(holder)["fence"] == fence and state_of(standby) == "held", status(holder))
-    return "the lock has stayed"
+        assert stories.holder_of(holder)["fence"] == fence and state_of(standby) == "held", status(holder)
 
 
-def escaped_groups(hosts: Hosts) -> str:
+def test_escaped_groups(hosts):
     """systemd puts _ before such names. Only the guardian can end the services here."""
     files = {"memory.service": service(), "cpu.old.service": service(more="Slice=io-a.slice")}
     with story(hosts, "unit = memory\nunit = cpu.old.service\nttl = 3s\n", files) as (holder, standby):
@@ -90,20 +80,18 @@ def escaped_groups(hosts: Hosts) -> str:
         holder.run("kill", "-STOP", *frozen)
         await_move(holder, standby)
         holder.run("kill", "-CONT", *frozen)
-    return "they stayed up, and were killed at the deadline"
 
 
-def stop_by_hand(hosts: Hosts) -> str:
+def test_stop_by_hand(hosts):
     files = {"app.service": "[Service]\nExecStart=/bin/sleep infinity\n"}
     with story(hosts, "unit = app\n", files) as (holder, standby):
         holder.run("systemctl", "stop", "app")
         await_move(holder, standby)
         said = standby.shell(f"raftctl history --lock {NAME}")
-        expect(standby.ctl("history", "--lock", NAME)["changes"][-1]["cause"] == "released", said)
-    return "the history has no death"
+        assert standby.ctl("history", "--lock", NAME)["changes"][-1]["cause"] == "released", said
 
 
-def mistakes_in_a_unit(hosts: Hosts) -> str:
+def test_mistakes_in_a_unit(hosts):
     """Another host shows the cause. The unit is not enabled, so systemd forgets it after a skipped start."""
     host, viewer = hosts[:2]
     mistakes = {"User=nobdy": "user credentials", "Group=nobdy": "group credentials",
@@ -121,8 +109,3 @@ def mistakes_in_a_unit(hosts: Hosts) -> str:
             host.shell(f"systemctl stop {stories.LOCK}; systemctl reset-failed")
     finally:
         stories.clean_up(host, {"app.service": ""})
-    return f"status has the cause of {len(mistakes)} mistakes"
-
-
-TESTS: list[Callable[[Hosts], str]] = [restart_loop, hanging_start, reexec_during_a_start, hanging_standby,
-                                       idle_service_of_a_socket, escaped_groups, stop_by_hand, mistakes_in_a_unit]

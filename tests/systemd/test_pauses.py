@@ -1,10 +1,10 @@
 """raftctl pause and resume, with units."""
 import re
-from collections.abc import Callable
 
+import pytest
 import stories
 import units
-from hosts import Host, Hosts, expect, wait_until
+from hosts import Host, wait_until
 from stories import LOCK, NAME, await_run, await_status, holder_of, lines, runs, service, status, story
 
 ADDRESS = units.ADDRESS
@@ -13,7 +13,7 @@ APP = {"app.service": service()}
 
 def pause(holder: Host, standby: Host) -> None:
     said = standby.shell(f"raftctl pause {NAME}")
-    expect(said.startswith(f"{NAME} is paused on {holder}: it does not move"), said)
+    assert said.startswith(f"{NAME} is paused on {holder}: it does not move"), said
 
 
 def await_paused(holder: Host, after_fence: int = 0) -> None:
@@ -30,7 +30,7 @@ def starts(host: Host) -> list[str]:
     return lines(host, "starts")
 
 
-def repair_in_a_pause(hosts: Hosts) -> str:
+def test_repair_in_a_pause(hosts):
     """One failed check would end the claim, and so would the stop of the unit or of its part."""
     files = {"app.service": service("Wants=part.service"), "part.service": service("PartOf=app.service")}
     file = f"unit = app\naddress = {ADDRESS}\ncheck = systemctl is-active app\n" \
@@ -41,24 +41,23 @@ def repair_in_a_pause(hosts: Hosts) -> str:
         holder.run("systemctl", "stop", "app")
         units.write_file(holder, NAME, file.replace("50ms", "40ms"))
         holder.run("systemctl", "reload", LOCK)
-        said = await_status(standby, f"paused on {holder}")
+        await_status(standby, f"paused on {holder}")
         for host in (standby, holder):
             host.run("systemctl", "start", "app")
-        expect(runs(holder, "app") and not runs(standby, "app"), "a start by hand works only on the holder")
+        assert runs(holder, "app") and not runs(standby, "app"), "a start by hand works only on the holder"
         holder.shell("systemctl kill -s KILL app part")
         wait_until(lambda: holder.show("ActiveState", "app") == "failed", 30, "the unit has failed")
-        expect("is paused on" in holder.fails(f"raftctl step-down --lock {NAME}"), "the refusal names the pause")
+        assert "is paused on" in holder.fails(f"raftctl step-down --lock {NAME}"), "the refusal names the pause"
         wait_until(lambda: "down" in holder_of(standby), 30, "the views show that the service is down")
-        expect(units.has_address(holder) and holder_of(standby)["fence"] == fence, status(holder))
+        assert units.has_address(holder) and holder_of(standby)["fence"] == fence, status(holder)
         resumed = standby.shell(f"raftctl resume {NAME}")
-        expect(resumed == f"{NAME} runs on {holder}, fence {fence}; 1 standby\n" and runs(holder, "app"), resumed)
-        expect(all(line.startswith(f"{holder} ") for line in starts(holder)), starts(holder))
+        assert resumed == f"{NAME} runs on {holder}, fence {fence}; 1 standby\n" and runs(holder, "app"), resumed
+        assert all(line.startswith(f"{holder} ") for line in starts(holder)), starts(holder)
         holder.run("systemctl", "stop", "app")
         stories.await_move(holder, standby)
-    return f"'{said}'"
 
 
-def raftctl_ends_in_a_pause(hosts: Hosts) -> str:
+def test_raftctl_ends_in_a_pause(hosts):
     """The standby is frozen at first, so it has not noticed the record when the holder leaves."""
     with story(hosts, "unit = app\n", APP) as (holder, standby):
         frozen = standby.show("MainPID", LOCK)
@@ -69,33 +68,33 @@ def raftctl_ends_in_a_pause(hosts: Hosts) -> str:
             holder.shell(ending)
             standby.run("kill", "-CONT", frozen)
             await_paused(holder, fence)
-            expect(not runs(holder, "app") and starts(holder) == before, f"{ending}: {starts(holder)}")
+            assert not runs(holder, "app") and starts(holder) == before, f"{ending}: {starts(holder)}"
             holder.run("systemctl", "start", "app")
             wait_until(lambda: starts(holder) != before, 30, "the operator starts the unit")  # noqa: B023
         invocation = holder.show("InvocationID", "app")
         holder.ctl("resume", NAME)
-        expect(holder.show("InvocationID", "app") == invocation, "a unit that runs is left alone")
-    return "it took the lock again, and started nothing"
+        assert holder.show("InvocationID", "app") == invocation, "a unit that runs is left alone"
 
 
-def stop_with_the_whole_grace(hosts: Hosts) -> str:
+@pytest.mark.soak
+def test_stop_with_the_whole_grace(hosts):
     """The stop takes longer than the TTL."""
     files = {"app.service": service(more="ExecStop=sh -c 'sleep 4; echo done >/shared/stopped'")}
     with story(hosts, "unit = app\nttl = 3s\ngrace = 1m\n", files) as (holder, standby):
         said = standby.shell(f"raftctl pause {NAME} --stop")
-        expect(lines(holder, "stopped") == ["done"] and not runs(holder, "app"), said)
+        assert lines(holder, "stopped") == ["done"] and not runs(holder, "app"), said
         for host in (holder, standby):
             await_status(host, "^waiting outside the queue: the lock is paused and stopped")
             host.run("systemctl", "start", "app")
-        expect(len(starts(holder)) == 1, starts(holder))
+        assert len(starts(holder)) == 1, starts(holder)
         await_run({holder.id(): holder, standby.id(): standby}[holder.ctl("resume", NAME)["member"]], "app")
         for host in (holder, standby):
             (host.root / "etc/systemd/system/app.service").write_text(service())
             host.run("systemctl", "daemon-reload")
-    return f"'{said.strip()}'"
 
 
-def host_fails_in_a_pause(hosts: Hosts) -> str:
+@pytest.mark.soak
+def test_host_fails_in_a_pause(hosts):
     """It is cut off, reboots, and loses its power."""
     with story(hosts, "unit = app\nttl = 3s\n", APP) as (holder, standby):
         pause(holder, standby)
@@ -110,13 +109,8 @@ def host_fails_in_a_pause(hosts: Hosts) -> str:
         holder.end()
         try:
             wait_until(lambda: stories.state_of(standby) == "free", 30, "the lock is free")
-            expect(len(starts(standby)) == 1, starts(standby))
+            assert len(starts(standby)) == 1, starts(standby)
             said = standby.shell(f"raftctl resume {NAME}")
-            expect(f"runs on {standby}" in said and runs(standby, "app"), said)
+            assert f"runs on {standby}" in said and runs(standby, "app"), said
         finally:
             holder.boot()
-    return f"'{said.strip()}'"
-
-
-TESTS: list[Callable[[Hosts], str]] = [repair_in_a_pause, raftctl_ends_in_a_pause, stop_with_the_whole_grace,
-                                       host_fails_in_a_pause]

@@ -1,10 +1,9 @@
 """A change of a lock's file, and a file with a mistake."""
 import re
-from collections.abc import Callable
 
 import units
 from harness import ROOT
-from hosts import Host, Hosts, expect, wait_until
+from hosts import Host, wait_until
 from stories import LOCK, NAME, await_status, holder_of, service, status, story
 
 FILE = "unit = app\ncheck = true\n"
@@ -15,7 +14,7 @@ def identity(host: Host) -> tuple[str, str, int]:
     return host.show("MainPID", LOCK), host.show("MainPID", "app"), holder_of(host)["fence"]
 
 
-def example_of_a_reload(hosts: Hosts) -> str:
+def test_example_of_a_reload(hosts):
     manual = (ROOT / "docs/lock-operations.md").read_text()
     example = re.findall(r"<!-- example: reload -->\n```sh\n(.*?)```", manual, re.S)[0].replace("db", NAME)
     with story(hosts, FILE, APP) as pair:
@@ -30,19 +29,18 @@ def example_of_a_reload(hosts: Hosts) -> str:
         await_status(holder, f"^holding .* has changed nothing: .*{NAME}.conf:3: ")
         units.write_file(holder, NAME, "unit = app\nttl = 20s\n")
         holder.fails(f"systemctl reload {LOCK}")
-        said = await_status(holder, "a change of ttl needs systemctl restart")
+        await_status(holder, "a change of ttl needs systemctl restart")
         units.write_file(holder, NAME, FILE)
         holder.run("systemctl", "reload", LOCK)
         await_status(holder, f"^{units.HOLDING}$")
-        expect([identity(host) for host in pair] == before, before)
-    return f"'{said}'"
+        assert [identity(host) for host in pair] == before, before
 
 
-def mended_file(hosts: Hosts) -> str:
+def test_mended_file(hosts):
     with story(hosts, FILE, APP) as (holder, standby):
         units.write_file(standby, NAME, FILE.replace("check", "chek"))
         standby.fails(f"systemctl restart {LOCK}")
-        said = await_status(standby, f"^waiting outside the queue: .*{NAME}.conf:2: ")
+        await_status(standby, f"^waiting outside the queue: .*{NAME}.conf:2: ")
         wait_until(lambda: f"{NAME}.conf:2: " in holder.shell("raftctl locks"), 10, "raftctl locks has the reason")
         process = standby.show("MainPID", LOCK)
         standby.fails(f"systemctl reload {LOCK}")
@@ -51,8 +49,4 @@ def mended_file(hosts: Hosts) -> str:
         units.write_file(standby, NAME, FILE)
         standby.run("systemctl", "reload", LOCK)
         await_status(standby, "^waiting: ")
-        expect(standby.show("MainPID", LOCK) == process, status(standby))
-    return f"'{said}'"
-
-
-TESTS: list[Callable[[Hosts], str]] = [example_of_a_reload, mended_file]
+        assert standby.show("MainPID", LOCK) == process, status(standby)

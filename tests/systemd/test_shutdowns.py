@@ -6,23 +6,17 @@ import signal
 import time
 from collections.abc import Iterator
 
+import pytest
 import stories
 import units
 from applications import install_leader_app, install_lock_app
-from hosts import Host, Hosts, expect, wait_until
+from hosts import Host, Hosts, wait_until
+from reboots import SLOW_STOP, start_slow_unit
 from stories import ENABLED
 
 EXAMPLES = "usr/share/doc/raftd/examples"
 STEP_DOWN = "raftd-step-down.service"
 GRACE_S = 4
-SLOW_STOP = "touch /shared/stopping; until [ -e /shared/go ]; do sleep 0.1; done; touch /shared/stopped"
-SLOW = f"""[Unit]
-After=raftd.service
-[Service]
-Type=oneshot
-RemainAfterExit=yes
-ExecStop=/bin/sh -c '{SLOW_STOP}'
-{ENABLED}"""
 SLOW_APP = f"""/bin/sh -c 'trap "{SLOW_STOP}; exit" TERM; touch /shared/runs; while :; do sleep 0.1; done'"""
 
 
@@ -41,7 +35,7 @@ def by_role(hosts: Hosts) -> Hosts:
 
 def expect_no_failure(host: Host) -> None:
     failed = host.run("systemctl", "list-units", "--failed", "--plain", "--no-legend", "raftd*", "*-app.*", "sidecar.*")
-    expect(not failed, f"{host}: {failed}")
+    assert not failed, f"{host}: {failed}"
 
 
 @contextlib.contextmanager
@@ -53,7 +47,7 @@ def slow_shutdown(host: Host, unit: str) -> Iterator[None]:
     yield
     (host.shared / "go").touch()
     host.process.wait(60)
-    expect((host.shared / "stopped").exists(), f"{unit} has ended by itself")
+    assert (host.shared / "stopped").exists(), f"{unit} has ended by itself"
     for name in ("stopping", "go", "stopped"):
         (host.shared / name).unlink()
     host.end()
@@ -61,32 +55,25 @@ def slow_shutdown(host: Host, unit: str) -> Iterator[None]:
     host.ctl("wait", "--for", "caught-up")
 
 
-def start_slow_unit(host: Host) -> None:
-    host.unit("slow.service", SLOW)
-    host.run("systemctl", "enable", "--runtime", "--now", "slow")
-
-
-def leader_shuts_down(hosts: Hosts) -> str:
+def test_leader_shuts_down(hosts):
     """The leadership has moved while a unit with After=raftd.service still stops."""
     leader, other, _ = by_role(hosts)
     start_slow_unit(leader)
     with slow_shutdown(leader, "slow"):
         wait_until(lambda: leadership(other)[0] != leader.id(), 10, "another host leads")
-    expect(leader.show("ActiveState", STEP_DOWN) == "active", "the boot has started the unit")
-    return "another host led before raftd stopped"
+    assert leader.show("ActiveState", STEP_DOWN) == "active", "the boot has started the unit"
 
 
-def follower_shuts_down(hosts: Hosts) -> str:
+def test_follower_shuts_down(hosts):
     leader, follower, _ = by_role(hosts)
     before = leadership(leader)
     start_slow_unit(follower)
     with slow_shutdown(follower, "slow"):
         pass
-    expect(leadership(leader) == before, "the leadership has stayed")
-    return "nothing moved"
+    assert leadership(leader) == before, "the leadership has stayed"
 
 
-def exec_shuts_down(hosts: Hosts) -> str:
+def test_exec_shuts_down(hosts):
     """The program of leader-app.service has its TimeoutStopSec, even if its --grace is shorter."""
     leader, other, _ = by_role(hosts)
     before = leadership(other)
@@ -96,46 +83,43 @@ def exec_shuts_down(hosts: Hosts) -> str:
     wait_until((leader.shared / "runs").exists, 30, "the program runs")
     with slow_shutdown(leader, "leader-app"):
         time.sleep(GRACE_S + 2)
-        expect(leadership(other) == before, "the leadership stays while the program stops")
-    expect(leadership(other)[0] != leader.id(), "another host leads")
-    return f"the program took over {GRACE_S + 2} s to stop, and ended by itself"
+        assert leadership(other) == before, "the leadership stays while the program stops"
+    assert leadership(other)[0] != leader.id(), "another host leads"
 
 
-def upgrade_moves_once(hosts: Hosts) -> str:
+def test_upgrade_moves_once(hosts):
     """The package moves nothing. The restart after it moves once, and starts the unit on a host that had none."""
     leader, follower, _ = by_role(hosts)
     leader_id, term = leadership(leader)
     follower.run("systemctl", "stop", STEP_DOWN)
     for host in (follower, leader):
         host.install()
-        expect(leadership(leader) == (leader_id, term), f"the upgrade of {host} moves nothing")
+        assert leadership(leader) == (leader_id, term), f"the upgrade of {host} moves nothing"
     for host, moves in ((follower, 0), (leader, 1)):
         host.run("systemctl", "try-restart", "raftd")
         host.ctl("wait", "--for", "caught-up")
-        expect(leadership(host)[1] == term + moves, f"the restart of {host} makes {moves} moves")
+        assert leadership(host)[1] == term + moves, f"the restart of {host} makes {moves} moves"
         wait_until(lambda: host.show("ActiveState", STEP_DOWN) == "active", 10, "the unit is active")
         expect_no_failure(host)
-    return "one move, by the restart of the leader"
 
 
-def removal_moves_once(hosts: Hosts) -> str:
+def test_removal_moves_once(hosts):
     """The removal of the package leaves no active unit behind."""
     leader, other, _ = by_role(hosts)
     _, term = leadership(other)
     leader.run("dpkg", "--remove", "raftd")
-    expect(leader.show("ActiveState", STEP_DOWN) == "inactive", "the unit has stopped")
-    expect(leadership(other)[1] == term + 1, "the leadership has moved once")
+    assert leader.show("ActiveState", STEP_DOWN) == "inactive", "the unit has stopped"
+    assert leadership(other)[1] == term + 1, "the leadership has moved once"
     leader.install()
     leader.run("systemctl", "start", "raftd")
     leader.ctl("wait", "--for", "caught-up")
-    return "one move, and the unit has stopped"
 
 
 ALONE = "[node]\nid = 1\ndata_dir = /run/alone/data\nlisten = 127.0.0.1:7401\n[http]\nlisten =\n" \
         "[admin]\nsocket = /run/alone/raftd.sock\n"
 
 
-def nothing_to_hand_over(hosts: Hosts) -> str:
+def test_nothing_to_hand_over(hosts):
     """Without raftd, and on a single node, the unit does not fail. It does not wait either, as it has an hour here."""
     def stop_the_unit(socket: str) -> None:
         file = host.show("FragmentPath", STEP_DOWN)
@@ -157,22 +141,20 @@ def nothing_to_hand_over(hosts: Hosts) -> str:
     host.unit(drop_in, "")
     host.run("systemctl", "start", "raftd")
     host.ctl("wait", "--for", "caught-up")
-    return "no failure and no wait"
 
 
-def raftd_stays_stopped(hosts: Hosts) -> str:
+def test_raftd_stays_stopped(hosts):
     host, units = by_role(hosts)[1], ("raftd-follow", "raftd-wait-online")
     host.run("mkdir", "-p", "/etc/raftd/hooks.d")
     host.run("systemctl", "stop", "raftd", *units)
     host.run("systemctl", "start", "--no-block", *units)
     wait_until(lambda: all(host.show("MainPID", unit) != "0" for unit in units), 30, "both units run")
-    expect(host.show("ActiveState") == "inactive", "raftd is not started")
+    assert host.show("ActiveState") == "inactive", "raftd is not started"
     host.run("systemctl", "start", "raftd", *units)
     host.run("systemctl", "stop", "raftd-follow")
-    return "raftd-follow and raftd-wait-online waited for raftd"
 
 
-def examples_stop(hosts: Hosts) -> str:
+def test_examples_stop(hosts):
     """A plain stop leaves no example failed. Only raftctl has the high priority."""
     host = by_role(hosts)[0]
     host.run("cp", "/bin/sleep", "/usr/local/bin/plain-app")
@@ -184,15 +166,14 @@ def examples_stop(hosts: Hosts) -> str:
         nice = [host.run("ps", "-o", "nice=", "-p", pid).strip() for pid in (host.show("MainPID", unit), program)]
         host.run("systemctl", "stop", unit)
         expect_no_failure(host)
-        expect(nice == ["-15", "0"], f"the nice values of raftctl and of the program of {unit} are {nice}")
-    expect(host.show("CPUWeight", "leader-app") == host.show("CPUWeight"), "leader-app has the weight of raftd")
+        assert nice == ["-15", "0"], f"the nice values of raftctl and of the program of {unit} are {nice}"
+    assert host.show("CPUWeight", "leader-app") == host.show("CPUWeight"), "leader-app has the weight of raftd"
     host.run("cp", f"/{EXAMPLES}/sidecar.py", "/usr/local/bin")
     host.unit("sidecar.service", (host.root / EXAMPLES / "sidecar.service").read_text())
     host.run("systemctl", "start", "sidecar")
     wait_until(lambda: "gain" in host.journal("sidecar"), 30, "the sidecar acts")
     host.run("systemctl", "stop", "sidecar")
     expect_no_failure(host)
-    return "leader-app, lock-app and sidecar are inactive"
 
 
 # By the signal to the container's systemd. The forced one stops no unit, and only kills all processes. It is what
@@ -213,10 +194,10 @@ def soft_reboot(host: Host, kind: str) -> None:
                30, f"{host} has booted")
 
 
-def soft_reboots(hosts: Hosts) -> str:
+def test_soft_reboots(hosts):
     """systemd starts the unit again before the next raftctl could close its gate, as on a slow disk."""
     if not hosts[0].run("systemctl", "show", "--value", "-p", "SoftRebootsCount").strip():
-        return "left out: it needs systemd 256, as in Debian 13"
+        pytest.skip("it needs systemd 256, as in Debian 13")
     files = {"app.service": stories.service(more="Restart=always") + ENABLED,
              f"{stories.LOCK}.service.d/late.conf": LATE_CLEAN_UP,
              "shared.mount.d/stay.conf": "[Unit]\nDefaultDependencies=no\n"}
@@ -225,12 +206,7 @@ def soft_reboots(hosts: Hosts) -> str:
             starts = stories.lines(holder, "starts")
             soft_reboot(holder, kind)
             stories.await_run(standby, "app")
-            expect(units.await_holder([holder, standby], stories.NAME) == standby, "the lock has moved")
+            assert units.await_holder([holder, standby], stories.NAME) == standby, "the lock has moved"
             new = stories.lines(holder, "starts")[len(starts):]
-            expect(new == [f"{standby} app"], f"after the {kind} soft reboot of {holder}, these started: {new}")
+            assert new == [f"{standby} app"], f"after the {kind} soft reboot of {holder}, these started: {new}"
             holder, standby = standby, holder
-    return "only the next holder started the unit"
-
-
-TESTS = [leader_shuts_down, follower_shuts_down, exec_shuts_down, upgrade_moves_once, removal_moves_once,
-         nothing_to_hand_over, raftd_stays_stopped, examples_stop, soft_reboots]

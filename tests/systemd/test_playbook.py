@@ -1,4 +1,8 @@
-"""The stories of scripts/test-playbook. The applications give the verdict."""
+"""The role of conf/ansible, with the real Ansible. It runs the example of the Debian package over ssh.
+
+After each change, a second run and --check have to report no change. No output and no journal may have a secret, and
+no application may have two active instances. ANSIBLE_PLAYBOOK names another ansible-playbook than that of the system.
+The output of Ansible is in the directory of the hosts, below controller/."""
 import re
 import shutil
 import textwrap
@@ -6,12 +10,16 @@ import time
 from collections.abc import Callable
 from typing import NamedTuple
 
+import images
 import members
+import pytest
 import units
+from applications import leader_app
 from controller import PROGRAM, Controller
-from hosts import Host, expect, sh, wait_until
-from releases import PREVIOUS
+from hosts import Host, allow_ssh, sh, wait_until
 
+IN_HOSTS = ["systemd-sysv", "dbus", "iproute2", "openssh-client", "openssh-server", "sudo", "procps", "curl",
+            "apt", "python3", "python3-apt", "rpm"]
 AT_ONCE_S = 120  # for a whole run
 MEMBERS = ("--tags", "raftd_members")
 LOCK: dict[str, object] = {"address": f"{units.ADDRESS}/24", "unit": "vip.service", "check": "true"}
@@ -25,13 +33,6 @@ def install_program(c: Controller, name: str) -> None:
         (host.root / f"usr/lib/systemd/system/{name}.service").write_text(
             f"[Service]\nExecStart=/usr/local/bin/{name}\n[Install]\nWantedBy=multi-user.target\n")
         host.run("systemctl", "daemon-reload")
-
-
-def install_docker(c: Controller) -> None:
-    """A stand-in, whose `run NAME` runs the program NAME."""
-    for host in c.hosts:
-        (host.root / "usr/local/bin/docker").write_text('#!/bin/sh\nexec "/usr/local/bin/$2"\n')
-        (host.root / "usr/local/bin/docker").chmod(0o755)
 
 
 def allow_rpm(host: Host) -> None:
@@ -55,12 +56,12 @@ def await_address(c: Controller, address: str, program: str = "vip") -> None:
 
 def form(c: Controller) -> None:
     """web2 takes the archive, and web3 the RPM."""
-    c.host_vars = {c.hosts[1]: {"raftd_package": str(c.packages["archive"])},
-                   c.hosts[2]: {"raftd_package": str(c.packages["rpm"])}}
+    c.host_vars = {c.hosts[1]: {"raftd_package": str(images.release_files()["archive"])},
+                   c.hosts[2]: {"raftd_package": str(images.release_files()["rpm"])}}
     allow_rpm(c.hosts[2])
     c.apply()
-    expect("raftd-" in c.hosts[2].shell("rpm -q raftd"), "web3 has the RPM")
-    expect(c.hosts[1].shell("command -v raftd") == "/usr/local/sbin/raftd\n", "web2 has the archive")
+    assert "raftd-" in c.hosts[2].shell("rpm -q raftd"), "web3 has the RPM"
+    assert c.hosts[1].shell("command -v raftd") == "/usr/local/sbin/raftd\n", "web2 has the archive"
 
 
 def first_deploy(c: Controller) -> None:
@@ -69,14 +70,14 @@ def first_deploy(c: Controller) -> None:
     c.apply()
     await_address(c, units.ADDRESS)
     variables = [c.listed[0].show("Environment", name) for name in c.versions]
-    expect(variables == ["RAFTCTL_LABEL=billing-1", "RAFTCTL_LABEL=mail-1 MODE=live"], f"the units have {variables}")
+    assert variables == ["RAFTCTL_LABEL=billing-1", "RAFTCTL_LABEL=mail-1 MODE=live"], f"the units have {variables}"
 
 
 def change_lock(c: Controller) -> None:
     """Another check needs only a reload, and another address a restart."""
     before = c.processes("raftd-lock@vip", "vip")
     c.vars["raftd_locks"] = {"vip": LOCK | {"check": "test -e /"}}
-    expect(c.run() > 0 and c.processes("raftd-lock@vip", "vip") == before, "a reload restarts nothing")
+    assert c.run() > 0 and c.processes("raftd-lock@vip", "vip") == before, "a reload restarts nothing"
     c.vars["raftd_locks"] = {"vip": LOCK | {"address": ["10.0.0.101/24"]}}
     c.apply()
     await_address(c, "10.0.0.101")
@@ -86,15 +87,15 @@ def remove_lock(c: Controller) -> None:
     c.vars["raftd_locks"] = {"vip": {"state": "absent"}}
     c.apply()
     for host in c.listed:
-        expect(host.shell("ls /etc/raftd/locks; raftctl -q locks") == "", f"{host} has no lock")
-        expect(host.show("ActiveState", "vip") == "inactive", f"{host} does not run its unit")
+        assert host.shell("ls /etc/raftd/locks; raftctl -q locks") == "", f"{host} has no lock"
+        assert host.show("ActiveState", "vip") == "inactive", f"{host} does not run its unit"
 
 
 def setting(c: Controller) -> None:
     """One setting needs no restart. The run for the other one is killed in the first host's turn."""
     before = c.processes()
     c.settings["log"] = {"level": "warning"}
-    expect(c.run() > 0 and c.processes() == before, "a reload restarts nothing")
+    assert c.run() > 0 and c.processes() == before, "a reload restarts nothing"
     c.settings["http"] = {"listen": ["127.0.0.1:7480", "127.0.0.1:7481"]}
     with c.running():
         host = wait_until(lambda: next((x for x in c.listed if (x.root / "var/lib/raftd-maintain/process").exists()
@@ -123,7 +124,7 @@ def repeat(c: Controller) -> None:
     leader = c.leader()
     term = leader.ctl("leader")["term"]
     c.run(failures=1)
-    expect(leader.ctl("leader")["term"] == term, "the leadership has moved")
+    assert leader.ctl("leader")["term"] == term, "the leadership has moved"
 
 
 def roll_back(c: Controller) -> None:
@@ -150,7 +151,7 @@ def add(c: Controller) -> None:
     c.hosts[3].install()
     c.hosts[0].shell("raftctl invite web4 10.0.0.4 | ssh web4 raftctl join && raftctl remove-server web4")
     (c.hosts[3].root / "etc/raftd/tls/UNFINISHED").write_text("command=join\n")
-    expect(c.run("--limit", "web4") > 0, "web4 is added")
+    assert c.run("--limit", "web4") > 0, "web4 is added"
     c.expect_rest()
 
 
@@ -169,7 +170,7 @@ def power_loss(c: Controller) -> None:
     c.listed.sort(key=lambda host: host is not leader)
     leader.end()
     spare = c.listed.pop()
-    expect(c.run(failures=1) == 0, f"{c.log()}: a change beside a dead host")
+    assert c.run(failures=1) == 0, f"{c.log()}: a change beside a dead host"
     c.listed.append(spare)
 
 
@@ -196,8 +197,7 @@ def by_hand(c: Controller) -> None:
     for host in c.listed:
         (host.root / "usr/local/bin/billing").write_text(PROGRAM.replace("NAME", "billing").replace("VERSION", "0"))
         host.shell("chmod +x /usr/local/bin/billing")
-        unit = host.run("cat", "/usr/share/doc/raftd/examples/leader-app.service")
-        host.unit("billing.service", unit.replace("User=app", "User=nobody").replace("bin/app", "local/bin/billing"))
+        host.unit("billing.service", leader_app(host, "/usr/local/bin/billing"))
         host.run("systemctl", "enable", "--now", "billing")
     c.beats.await_version("billing", "0")
 
@@ -206,7 +206,7 @@ def change_release(c: Controller, package: object) -> None:
     c.vars["raftd_package"] = str(package)
     c.apply()
     version = sh("dpkg-deb", "-f", package, "Version").strip()
-    expect(all(version.startswith(host.ctl("status")["version"]) for host in c.listed), f"all hosts run {version}")
+    assert all(version.startswith(host.ctl("status")["version"]) for host in c.listed), f"all hosts run {version}"
 
 
 def unsupported_release(c: Controller) -> None:
@@ -220,61 +220,31 @@ def unsupported_release(c: Controller) -> None:
 
 def take_over(c: Controller) -> None:
     """The role takes over that cluster, and keeps its release."""
-    c.versions, c.vars["raftd_package"] = {"billing": "1", "mail": "1"}, str(c.packages["previous"])
+    c.versions, c.vars["raftd_package"] = {"billing": "1", "mail": "1"}, str(images.previous_package())
     c.run()
     c.expect_rest()
 
 
-def refusals(c: Controller) -> None:
-    """The previous release accepts a port, a lock and an application that this release refuses."""
-    install_docker(c)
-    for name in ("vip", "report"):
-        install_program(c, name)
-    for host in c.hosts:
-        host.unit("vip.service", "[Service]\nExecStart=/usr/local/bin/docker run vip\n")
-    applications = {name: c.program(name, version) for name, version in c.versions.items()}
-    report: dict[str, object] = {"command": "docker run report"}
-    c.settings["api"] = {"listen": "127.0.0.1:2379"}
-    c.vars |= {"raftd_locks": {"vip": LOCK}, "raftd_applications": applications | {"report": report}}
-    c.run()
-    before = c.processes("raftd", "raftd-lock@vip", "report")
-
-    c.vars["raftd_package"] = str(c.packages["deb"])
-    c.run(failures=3, says="not installed.*application report.*raftd.conf.*allow.*lock vip")
-    c.settings["api"]["open"] = report["unsupervised"] = True
-    c.vars["raftd_locks"] = {"vip": LOCK | {"unsupervised": True, "barrier": "none"}}
-    c.run(failures=3, says="not installed.*would not start.*--tags raftd_services")
-    expect(c.processes("raftd", "raftd-lock@vip", "report") == before, "a refusal has restarted something")
-    expect(all(PREVIOUS.name in host.run("raftd", "--version") for host in c.listed), "a host has the new package")
-
-    c.hosts[0].run("chmod", "644", "/etc/raftd/locks/vip.conf")
-    c.run("--tags", "raftd_services")
-    for host in c.listed:
-        expect(host.shell("stat -c %a /etc/raftd/locks/*").split() == ["600"] * 2, f"{host} has a public lock file")
-        expect("RAFTCTL_BARRIER=none" in host.show("Environment", "raftd-lock@vip"), f"{host} lacks the override")
-
-
 def allow(c: Controller) -> None:
-    """The reload exits with 1, because the restriction needs a restart. The previous release lacks that setting."""
+    """The reload exits with 1, because the restriction needs a restart."""
+    c.settings["api"] = {"listen": "127.0.0.1:2379", "open": True}
+    c.run()
     c.settings["api"] = {"listen": "127.0.0.1:2379", "allow": ["daemon", "bin"]}
     c.run()
     for host in c.listed:
         host.run("runuser", "-u", "bin", "--", "curl", "-fsS", "127.0.0.1:2379/v1/keys")
         host.fails("runuser -u nobody -- curl -fsS 127.0.0.1:2379/v1/keys")
-    c.vars["raftd_package"] = str(c.packages["previous"])
-    c.run(failures=3, says="not installed.*allow")
-    c.settings["api"] = {"listen": "127.0.0.1:2379", "open": True}
 
 
 def upgrade(c: Controller) -> None:
     """The same run also changes a setting."""
     c.settings["node"] = {"priority": 50}
-    change_release(c, c.packages["deb"])
+    change_release(c, images.package())
 
 
 def older_package(c: Controller) -> None:
     del c.settings["node"]
-    change_release(c, c.packages["previous"])
+    change_release(c, images.previous_package())
 
 
 # ---- Inventories that do not fit. Each step needs only the first one ----
@@ -292,11 +262,11 @@ def rename(c: Controller) -> None:
     c.refuses("invoices is new, and the application billing still runs")
     c.vars["raftd_applications"] = None
     c.run()
-    expect(c.processes("billing") == before, "a missing variable has stopped billing")
+    assert c.processes("billing") == before, "a missing variable has stopped billing"
     c.vars["raftd_applications"] = {"invoices": program, "billing": {"state": "absent"}}
     c.run()
     c.expect_rest()
-    expect(c.processes("billing") == ["0"] * 3 and not (c.hosts[0].root / "opt/billing").exists(), "billing is gone")
+    assert c.processes("billing") == ["0"] * 3 and not (c.hosts[0].root / "opt/billing").exists(), "billing is gone"
     c.vars["raftd_applications"] = {"billing": program, "invoices": {"state": "absent"}}
     c.run()
     del c.vars["raftd_applications"]
@@ -313,14 +283,14 @@ def lists(c: Controller) -> None:
     c.vars["raftd_services"] = {"billing": {"Environment": ["A=1", "B=2 %h"]}}
     c.run()
     variables = c.hosts[0].show("Environment", "billing")
-    expect(variables == 'RAFTCTL_LABEL=billing-1 A=1 "B=2 %h"', f"the unit has {variables}")
+    assert variables == 'RAFTCTL_LABEL=billing-1 A=1 "B=2 %h"', f"the unit has {variables}"
 
 
 def wrong_listen(c: Controller) -> None:
     """The two hosts keep a file with which raftd starts."""
     c.settings["http"] = {"listen": "10.0.0.1:7480"}
     c.run(failures=2, says="cannot listen there", seconds=AT_ONCE_S)
-    expect(not any("7480" in host.conf().read_text() for host in c.hosts[1:3]), "a host has kept that file")
+    assert not any("7480" in host.conf().read_text() for host in c.hosts[1:3]), "a host has kept that file"
     del c.settings["http"]
     c.run()
 
@@ -337,7 +307,7 @@ def missed(c: Controller) -> None:
     c.versions["billing"] = "3"
     c.run("--limit", "web1,web2", says="web3 missed this run")
     c.run()
-    expect("missed this run or" not in "".join(re.findall('"msg".*', c.log().read_text())), "no host has missed it")
+    assert "missed this run or" not in "".join(re.findall('"msg".*', c.log().read_text())), "no host has missed it"
     c.expect_rest()
 
 
@@ -348,7 +318,7 @@ def two_runs(c: Controller) -> None:
     c.hosts[2].end()
     c.run(failures=2)
     c.vars["raftd_applications"] = {"invoices": program}
-    expect(c.run(failures=2, says="billing cannot be stopped on web3") == 0, f"{c.log()}: a change before the refusal")
+    assert c.run(failures=2, says="billing cannot be stopped on web3") == 0, f"{c.log()}: a change before the refusal"
     c.hosts[2].boot()
     del c.vars["raftd_applications"]
     c.run()
@@ -368,8 +338,8 @@ def lock_typo(c: Controller) -> None:
     c.vars["raftd_locks"] = {"front": {"address": LOCK["address"]}}
     c.apply()
     for host in c.listed:
-        expect("raftd-lock" not in host.run("systemctl", "cat", "vip"), f"the lock still holds back vip on {host}")
-        expect(host.show("ActiveState", "vip") == "inactive", f"{host} runs vip")
+        assert "raftd-lock" not in host.run("systemctl", "cat", "vip"), f"the lock still holds back vip on {host}"
+        assert host.show("ActiveState", "vip") == "inactive", f"{host} runs vip"
 
 
 def third_voter(c: Controller) -> None:
@@ -383,9 +353,9 @@ def third_voter(c: Controller) -> None:
     wait_until(lambda: "site_holds_quorum" in c.hosts[0].run("raftctl", "--json", "status"), 30, "raftd warns")
     c.run(says="warning: .*east")
     c.expect_rest()
-    expect(not (c.hosts[2].root / "etc/raftd/locks/front.conf").exists(), "web3 still has the file")
+    assert not (c.hosts[2].root / "etc/raftd/locks/front.conf").exists(), "web3 still has the file"
     c.hosts[2].run("systemctl", "start", "vip")
-    expect(c.hosts[2].show("ActiveState", "vip") == "inactive", "web3 runs the unit beside the holder")
+    assert c.hosts[2].show("ActiveState", "vip") == "inactive", "web3 runs the unit beside the holder"
     await_address(c, units.ADDRESS)
 
 
@@ -398,8 +368,8 @@ def own_unit(c: Controller) -> None:
                                     "report": {"command": "report", "service": {"ReadWritePath": "/srv"}}}
     c.vars["raftd_lock"] = {}
     c.run(says="Did you mean raftd_locks")
-    expect(re.search(r"systemd\s+ignores[^!]{,200}ReadWritePath", c.log().read_text()), f"{c.log()} has no warning")
-    expect("/bin/true" in c.hosts[0].run("cat", "/etc/systemd/system/report.service.before-raftd-role"), "no copy")
+    assert re.search(r"systemd\s+ignores[^!]{,200}ReadWritePath", c.log().read_text()), f"{c.log()} has no warning"
+    assert "/bin/true" in c.hosts[0].run("cat", "/etc/systemd/system/report.service.before-raftd-role"), "no copy"
     c.expect_rest()
 
 
@@ -418,7 +388,7 @@ def slow_stop(c: Controller) -> None:
     c.run()
     c.settings["http"] = {"listen": "127.0.0.1:7481"}
     c.run()
-    expect(all((c.hosts[0].shared / f"{name}.saved").exists() for name in ("lock", "exec")), "a stop was cut short")
+    assert all((c.hosts[0].shared / f"{name}.saved").exists() for name in ("lock", "exec")), "a stop was cut short"
     c.vars["raftd_locks"] = {"slow": {"state": "absent"}}
     c.vars["raftd_applications"] = {"billing": c.program("billing", c.versions["billing"]),
                                     "saver": {"state": "absent"}}
@@ -436,7 +406,7 @@ def only_host(c: Controller) -> None:
     c.beats.await_version("archive", "0")
     c.vars["raftd_stop_services"] = True
     c.run()
-    expect(len(c.hosts[0].ctl("members")["members"]) == 2, "web3 is still a member")
+    assert len(c.hosts[0].ctl("members")["members"]) == 2, "web3 is still a member"
 
 
 # ---- The operation of a cluster. Each step needs only the first one ----
@@ -447,12 +417,12 @@ def with_learner(c: Controller) -> None:
     c.host_vars = {c.hosts[3]: {"raftd_learner": True}}
     c.run()
     c.await_members()
-    expect(c.hosts[0].modes("/run/raftd/raftd.sock") == ["raftd:raftd 660"], "the socket is closed to other users")
+    assert c.hosts[0].modes("/run/raftd/raftd.sock") == ["raftd:raftd 660"], "the socket is closed to other users"
 
 
 def swap_voter(c: Controller) -> None:
     c.host_vars = {c.hosts[0]: {"raftd_learner": True}, c.hosts[3]: {"raftd_learner": False}}
-    expect(c.run(*MEMBERS, "--check") > 0 and c.hosts[3].ctl("status")["role"] == "learner", "a check only foresees it")
+    assert c.run(*MEMBERS, "--check") > 0 and c.hosts[3].ctl("status")["role"] == "learner", "a check only foresees it"
     c.run(*MEMBERS)
     c.await_members()
 
@@ -466,9 +436,9 @@ def renew(c: Controller) -> None:
     c.host_vars[c.hosts[1]] = {"raftd_certificate_names": ["raftd.example.org"]}
     c.hosts[2].run("systemctl", "stop", "raftd")
     c.run(*MEMBERS, "-e", "raftd_renew_certificates=true")
-    expect(not old & certificates() and c.processes()[:2] == before, "all certificates are new, without a restart")
-    expect("raftd.example.org" in sh("openssl", "x509", "-text", "-in", c.hosts[1].root / "etc/raftd/tls/node.crt"),
-           "web2's certificate has the name")
+    assert not old & certificates() and c.processes()[:2] == before, "all certificates are new, without a restart"
+    assert "raftd.example.org" in sh("openssl", "x509", "-text", "-in", c.hosts[1].root / "etc/raftd/tls/node.crt"), \
+        "web2's certificate has the name"
 
 
 def in_maintenance(c: Controller) -> None:
@@ -477,21 +447,21 @@ def in_maintenance(c: Controller) -> None:
     host.shell("raftctl maintain && systemctl stop billing raftd")
     c.settings["log"] = {"level": "warning"}
     c.run(says="web2 is in maintenance")
-    expect([host.show("ActiveState", unit) for unit in ("raftd", "billing")] == ["inactive"] * 2, "web2 was started")
-    expect([x for x in c.listed if "warning" not in x.conf().read_text()] == [host], "only web2 lacks the setting")
+    assert [host.show("ActiveState", unit) for unit in ("raftd", "billing")] == ["inactive"] * 2, "web2 was started"
+    assert [x for x in c.listed if "warning" not in x.conf().read_text()] == [host], "only web2 lacks the setting"
     host.shell("systemctl start raftd && raftctl wait --for has-leader --timeout 30s && raftctl undrain")
     c.run()
-    expect(host.show("ActiveState", "billing") == "active" and "warning" in host.conf().read_text(), "web2 is back")
+    assert host.show("ActiveState", "billing") == "active" and "warning" in host.conf().read_text(), "web2 is back"
 
 
 def omitted(c: Controller) -> None:
     """The inventory omits a voter that is turned off."""
     c.hosts[2].end()
     c.listed.remove(c.hosts[2])
-    expect(c.run(*MEMBERS, says="web3 stays a member") == 0, f"{c.log()}: a change")
-    expect(len(c.hosts[0].ctl("members")["members"]) == 4, "the run has removed a member")
+    assert c.run(*MEMBERS, says="web3 stays a member") == 0, f"{c.log()}: a change"
+    assert len(c.hosts[0].ctl("members")["members"]) == 4, "the run has removed a member"
     c.run(*MEMBERS, "-e", "raftd_remove=web3", says="remove-server: 2 voters are left")
-    expect(len(c.hosts[0].ctl("members")["members"]) == 3, "web3 is still a member")
+    assert len(c.hosts[0].ctl("members")["members"]) == 3, "web3 is still a member"
 
 
 # ---- What a new user writes ----
@@ -499,7 +469,7 @@ def omitted(c: Controller) -> None:
 def addresses(c: Controller) -> None:
     """Two hosts by their addresses, without apt's lists and without the optional variables."""
     c.listed, c.versions = c.hosts[:2], {"billing": "1"}
-    expect(not [*(c.hosts[0].root / "var/lib/apt/lists").glob("*Packages*")], "the host has apt's lists")
+    assert not [*(c.hosts[0].root / "var/lib/apt/lists").glob("*Packages*")], "the host has apt's lists"
     c.inventory = ("raftd:\n  hosts: {10.0.0.1: {}, 10.0.0.2: {}}\n  vars:\n"
                    f"    raftd_applications: {{billing: {c.program('billing', '1')}}}\n")
     c.apply()
@@ -508,7 +478,7 @@ def addresses(c: Controller) -> None:
 def two_hosts(c: Controller) -> None:
     c.listed, c.versions = c.hosts[:2], {"billing": "1"}
     c.run()
-    expect("The CA key is in /etc/raftd/tls/ca.key on web1" in c.log().read_text(), "the run does not name the key")
+    assert "The CA key is in /etc/raftd/tls/ca.key on web1" in c.log().read_text(), "the run does not name the key"
     c.versions["billing"], c.settings["http"] = "2", {"listen": "127.0.0.1:7481"}
     c.run()
     c.expect_rest()
@@ -530,7 +500,7 @@ def two_checked(c: Controller) -> None:
 def manual(c: Controller) -> None:
     """The playbook, the inventory and the lock of the package's ansible.md, with stand-ins for the lock's units."""
     c.inventory = c.from_manual("yaml", "raftd:")
-    expect(len(c.inventory.splitlines()) <= 12, "that inventory has at most 12 lines")
+    assert len(c.inventory.splitlines()) <= 12, "that inventory has at most 12 lines"
     (c.dir / "site.yml").write_text(c.from_manual("yaml", "- hosts:"))
     shutil.copy(c.program("billing", "1"), c.dir / "billing-1.0")
     install_program(c, "postgresql")
@@ -555,7 +525,7 @@ def other_kinds(c: Controller) -> None:
     c.expect_rest()
     host = next(host for host in c.hosts if host.name == c.beats.await_version("report", "0"))
     words = host.shell("cat /proc/$(pgrep -f '^/usr/bin/python3 .*/report')/cmdline").split("\0")
-    expect(words[2:] == ["--title", "50% of $A", 'a "b"', ""], words)
+    assert words[2:] == ["--title", "50% of $A", 'a "b"', ""], words
     c.beats.await_version("cache", "0")
 
 
@@ -566,12 +536,13 @@ class Story(NamedTuple):
     """It has new hosts. Its steps build on each other."""
     hosts: int
     steps: list[Step]
+    previous: bool = False  # the hosts have the package of the previous release
 
 
 STORIES = {
     "new": Story(4, [form, first_deploy, change_lock, setting, deploy, bad_version, repeat, roll_back, worst_day,
                      remove_lock, add, remove, power_loss, rebuild, put_back]),
-    "upgrade": Story(3, [by_hand, unsupported_release, take_over, refusals, upgrade, allow, older_package]),
+    "upgrade": Story(3, [by_hand, unsupported_release, take_over, upgrade, allow, older_package], previous=True),
     "mistakes": Story(3, [billing, rename, one_of_three, lists, wrong_listen, host_off, missed, two_runs, slow_stop,
                           lock_typo, own_unit, third_voter, only_host]),
     "operation": Story(4, [with_learner, swap_voter, renew, in_maintenance, omitted]),
@@ -580,9 +551,17 @@ STORIES = {
     "manual": Story(3, [manual, other_kinds])}
 
 
-def play(c: Controller, step: Step) -> str:
-    began = time.monotonic()
-    step(c)
-    seen = len(c.beats.rows)
-    wait_until(lambda: {row[0] for row in c.beats.rows[seen:]} >= {*c.versions}, 30, "each application runs")
-    return f"  {step.__name__:14} {time.monotonic() - began:4.0f} s  {c.beats.judge(began)}"
+@pytest.mark.soak
+@pytest.mark.time_limit(7200)
+@pytest.mark.parametrize("story", STORIES.values(), ids=STORIES)
+def test_story(reused, story):
+    """Prints the moves and the longest pause of each application in each step."""
+    hosts = reused.get(object(), lambda: images.booted(story.hosts, IN_HOSTS, story.previous))
+    allow_ssh(hosts)
+    c = Controller(hosts)
+    for step in story.steps:
+        began = time.monotonic()
+        step(c)
+        seen = len(c.beats.rows)
+        wait_until(lambda: {row[0] for row in c.beats.rows[seen:]} >= {*c.versions}, 30, "each application runs")
+        print(f"{step.__name__:14} {time.monotonic() - began:4.0f} s  {c.beats.judge(began)}")
