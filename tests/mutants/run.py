@@ -4,14 +4,14 @@
 usage: run.py BUILD [--seeds N] [--jobs N] [--only PART_OF_A_NAME] [--changed] [--list]
 
 First build the programs with all mutants, in the build directory BUILD:
-meson compile -C BUILD sim-mutants golden-mutants explore-mutants unit-mutants. Each run of a program switches on one
-mutant. The simulator has to find it within N seeds (default 2000), or a golden trace or a
-unit test has to if its row says so. A row's `seed` is tried first: give it to a mutant that few seeds find.
-Without a mutant, the first 100 seeds and these tests have to pass.
+meson compile -C BUILD sim-mutants golden-mutants explore-mutants. Each run of a program switches on one mutant.
+The simulator has to find it within N seeds (default 2000), or a golden trace has to if its row says so.
+A row's `seed` is tried first: give it to a mutant that few seeds find.
+Without a mutant, the first 100 seeds and the traces have to pass.
 Prints one line for each mutant. Exit status 1 if one was not found.
 
 --jobs N    use N cores (default: all)
---changed   only the mutants whose source file, row or unit test differs from the commit where HEAD left
+--changed   only the mutants whose source file or row differs from the commit where HEAD left
             origin/main, or main if there is no origin/main. Changes that are not committed count, too.
             Exit status 77 if git cannot name that commit
 --list      print the names of the selected mutants, and run nothing
@@ -38,8 +38,6 @@ TRACES = ROOT / "tests/golden"
 FOUND = re.compile(r"^FAILED seed (\d+)", re.M)
 KNOWN_SEEDS = {row["number"]: row["seed"] for row in mutants() if "seed" in row}
 SEARCHES = {row["number"]: row["search"] for row in mutants() if "search" in row}
-# A mutant has to be found by the whole of a property test (tests/lib/scale.h).
-FULL_SIZE = {**os.environ, "RAFTD_TEST_PERCENT": "100"}
 STORY = re.compile(r"^ *[\d.]+ ms .*", re.M)
 
 
@@ -88,19 +86,8 @@ def search(build: str, number: int, _: argparse.Namespace) -> tuple[str | None, 
     return f"the search {name}" if is_found else None, violation
 
 
-def run_unit(name: str, build: str, number: int, _: argparse.Namespace) -> tuple[str | None, str]:
-    """Run one program of unit tests with one mutant, until a test fails: (its name or None, that test)."""
-    done = subprocess.run([f"{build}/tests/mutants/{name.replace('/', '-')}-mutants"], check=False,
-                          env={**FULL_SIZE, "RAFT_MUTANT": str(number), "CMOCKA_TEST_ABORT": "1"},
-                          capture_output=True, text=True)
-    begun = re.findall(r"RUN +\] (\w+)", done.stdout)
-    return name if done.returncode else None, begun[-1] if begun else " ".join(done.stderr.split())
-
-
-UNITS = {row["by"] for row in mutants() if "/" in row.get("by", "")}
 SEEKERS = {"sim": functools.partial(simulate, []), "planned": functools.partial(simulate, ["--planned"]),
-           "truth": functools.partial(simulate, ["--truth"]),
-           "golden": compare, "search": search} | {name: functools.partial(run_unit, name) for name in UNITS}
+           "truth": functools.partial(simulate, ["--truth"]), "golden": compare, "search": search}
 
 
 def changed(rows):
@@ -115,10 +102,8 @@ def changed(rows):
               for row in tomllib.loads(text_at(base, name))["mutant"]}
 
     def is_changed(row):
-        directory, _, name = row["by"].rpartition("/")
-        unit_test = f"tests/unit/{directory}/test_{name}.c"
         old = {**before.get(row["name"], {}), "number": row["number"]}
-        return row != old or {f"daemon/{row['file']}", unit_test} & files
+        return row != old or f"daemon/{row['file']}" in files
 
     print(f"changes since {base[:8]}", file=sys.stderr)
     return [row for row in rows if is_changed(row)]

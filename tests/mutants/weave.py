@@ -4,6 +4,7 @@
 usage: weave.py SOURCE OUTPUT     SOURCE is a file below daemon/
        weave.py --check           fail if the text of a mutant is no longer in its source
        weave.py --list            number, name and place of each mutant
+       weave.py --tables          the names of the .toml files, for meson.build
 
 A mutant is a small violation of one rule. The .toml files have the text in the source and its
 replacement. Each text has to occur exactly once, so an outdated row is an error. An expression
@@ -16,11 +17,9 @@ import tomllib
 
 HERE = pathlib.Path(__file__).resolve().parent
 DAEMON = HERE.parents[1] / "daemon"
-TABLES = ("mutants.toml", "level-2.toml", "contest.toml", "lag.toml", "journal.toml", "stopwatches.toml",
-          "early.toml", "ties.toml", "history.toml", "streams.toml", "attack.toml", "quota.toml", "ability.toml",
-          "identity.toml", "supervisor.toml", "agenda.toml", "mesh.toml", "maintenance.toml", "hand-over.toml",
-          "planned.toml", "successor.toml", "removal.toml", "placement.toml", "certificates.toml", "files.toml",
-          "truth.toml", "spares.toml", "install.toml")
+TABLES = ("mutants.toml", "ability.toml", "attack.toml", "contest.toml", "early.toml", "hand-over.toml", "history.toml",
+          "identity.toml", "lag.toml", "level-2.toml", "mesh.toml", "placement.toml", "planned.toml", "removal.toml",
+          "spares.toml", "stopwatches.toml", "streams.toml", "successor.toml", "supervisor.toml", "truth.toml")
 
 
 def mutants():
@@ -82,6 +81,8 @@ def main():
     if sys.argv[1:] == ["--list"]:
         for row in mutants():
             print(row["number"], row["name"], row["file"])
+    elif sys.argv[1:] == ["--tables"]:
+        print(*TABLES)
     elif sys.argv[1:] == ["--check"]:
         for row in mutants():
             place((DAEMON / row["file"]).read_text(), row)

@@ -1,10 +1,9 @@
 # unit tests of store: one binary per source file, a shared fixture
 store_fixture = static_library('store_fixture', 'fixture.c', dependencies: [store, cmocka], kwargs: unit_build)
-store_test_sources = {'journal': files('rig.c'), 'commit': files('rig.c')}
 foreach file : ['base', 'blocks', 'dir', 'env', 'fault', 'files', 'journal', 'offline', 'offline_make', 'pages', 'preload',
   'record', 'reserve', 'ring', 'rlog', 'commit', 'rows', 'scrub', 'snapshot', 'stats', 'store', 'tail', 'unfinished', 'worker',
   'writer']
-  exe = executable('test_store_' + file, 'test_' + file + '.c', store_test_sources.get(file, []),
+  exe = executable('test_store_' + file, 'test_' + file + '.c', file in ['journal', 'commit'] ? 'rig.c' : [],
     link_with: store_fixture, dependencies: [store, cmocka], kwargs: unit_build)
   tests += {'store/' + file: {'program': exe, 'timeout': 120}}
 endforeach

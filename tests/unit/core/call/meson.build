@@ -1,8 +1,7 @@
 desk_lib = static_library('desk', 'desk.c', dependencies: [native, cmocka], kwargs: unit_build)
 desk = declare_dependency(link_with: [desk_lib, node_fixture], dependencies: [native, cmocka])
-call_test_sources = {'standby': files('../../../../daemon/core/scan/lock_scan.c')}
 foreach file : ['calls', 'stream_slots', 'standby', 'bindings']
-  exe = executable('test_call_' + file, 'test_' + file + '.c', call_test_sources.get(file, []), dependencies: desk,
-    kwargs: unit_build)
+  exe = executable('test_call_' + file, 'test_' + file + '.c',
+    file == 'standby' ? '../../../../daemon/core/scan/lock_scan.c' : [], dependencies: desk, kwargs: unit_build)
   tests += {'core/call/' + file: {'program': exe}}
 endforeach
