@@ -12,6 +12,7 @@ foreach script : [
   'rule-a-demoted-voter-hears-last',
   'rule-a-hint-elects-early',
   'rule-a-late-hint-disturbs-no-election',
+  'rule-a-later-save-does-not-shorten-a-vote',
   'rule-a-leader-that-commits-nothing-gives-way',
   'rule-a-learner-waits-for-the-first-commit',
   'rule-a-longer-log-lets-an-early-candidate-win',

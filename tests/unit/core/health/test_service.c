@@ -191,6 +191,33 @@ static void a_stop_of_one_host_after_the_other_is_no_restart_loop(void **)
     }
 }
 
+static void a_stop_ends_the_series_of_failures(void **)
+{
+    start_in(SECOND);
+    for (int starts = 0; starts < 2; starts++) {
+        end(SERVICE_END_FAILED);
+        begin(SERVICE_PHASE_RUNS, SECOND);
+    }
+    end(SERVICE_END_STOPPED);
+    begin(SERVICE_PHASE_RUNS, SECOND);
+    assert_int_equal(status->state, SERVICE_UP);
+}
+
+/* The instance may have ended in that time, so the time must not count as its proof. */
+static void a_time_without_a_leader_interrupts_the_proof(void **)
+{
+    start_in(SECOND);
+    for (int starts = 0; starts < 2; starts++) {
+        end(SERVICE_END_FAILED);
+        begin(SERVICE_PHASE_RUNS, SECOND);
+    }
+    assert_int_equal(status->state, SERVICE_PROVING);
+    now += 20 * SECOND;
+    service_mark_unconfirmed(status, 20 * SECOND, now);
+    assert_true(service_is_critically_down(status, now));
+    assert_true(status->lost_quorum);
+}
+
 /* ---- The exchange ---- */
 
 static struct service_table table_with(enum service_state state, uint64_t term, service_time at)
@@ -261,6 +288,24 @@ static void a_table_that_has_just_begun_loses_to_an_older_one(void **)
     services_done(&follower);
 }
 
+/* The follower has polled under the restarted leader before its first report to that leader. */
+static void a_follower_that_has_polled_in_the_new_term_still_passes_its_table_on(void **)
+{
+    struct service_table leader = table_with(SERVICE_UP, 4, 10 * SECOND),
+                         follower = table_with(SERVICE_DOWN, 4, 10 * SECOND);
+
+    leader.history_began_at = leader.polled_at;
+    assert_true(services_may_help_new_leader(&follower, 4, 11 * SECOND));
+    assert_false(services_may_help_new_leader(&follower, 4, MINUTE));
+
+    struct blob *row = services_export_blob(&follower, 11 * SECOND);
+    services_adopt_from_follower(&leader, row, 4, 11 * SECOND);
+    assert_int_equal(services_find_by_key(&leader, 1)->status.state, SERVICE_DOWN);
+    blob_unref(row);
+    services_done(&leader);
+    services_done(&follower);
+}
+
 int main()
 {
     const struct CMUnitTest tests[] = {
@@ -275,9 +320,12 @@ int main()
         cmocka_unit_test(a_restart_loop_is_down_whatever_the_status_and_the_wait),
         cmocka_unit_test(an_operator_can_stop_a_restart_loop),
         cmocka_unit_test(a_stop_of_one_host_after_the_other_is_no_restart_loop),
+        cmocka_unit_test(a_stop_ends_the_series_of_failures),
+        cmocka_unit_test(a_time_without_a_leader_interrupts_the_proof),
         cmocka_unit_test(ages_survive_the_way_to_another_clock),
         cmocka_unit_test(a_new_leader_inherits_only_a_more_recent_table),
         cmocka_unit_test(a_table_that_has_just_begun_loses_to_an_older_one),
+        cmocka_unit_test(a_follower_that_has_polled_in_the_new_term_still_passes_its_table_on),
     };
 
     return cmocka_run_group_tests(tests, nullptr, nullptr);

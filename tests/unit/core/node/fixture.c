@@ -438,6 +438,7 @@ static void take_handover(struct rig *g, raft_id id, const struct node_out *out)
         memcpy(g->handovers[id].why, out->handover.why, sizeof out->handover.why);
     } else if (out->handover.has_ended) {
         g->handovers[id].done++;
+        g->handovers[id].successor = out->handover.to;
     }
 }
 

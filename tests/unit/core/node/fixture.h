@@ -64,6 +64,7 @@ struct rig {
     uint32_t queue_count;
     struct {
         uint32_t done, failed;
+        raft_id successor;          /* of the last hand-over that succeeded; 0: unknown */
         char why[PEER_WHY_SIZE];    /* the last hand-over that failed */
     } handovers[RIG_NODES_MAX + 1]; /* hand-overs that this node reported */
     uint32_t forwards_dropped;      /* number of FORWARD_REPLYs to drop */

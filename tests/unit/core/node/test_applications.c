@@ -584,9 +584,25 @@ static void a_hand_over_that_fails_is_repeated_after_a_pause(void **state)
     assert_leads(g, 3);
 }
 
+/* A program with a name is a service, so it has failed if it keeps exiting with status 0. */
+static void the_host_report_has_the_time_of_repeated_exits(void **state)
+{
+    struct rig *g = with(state, "-");
+
+    for (int starts = 0; starts < 3; starts++) {
+        come_as(g, 1, 0, (struct application){.is_exec = true, .name = "a"});
+        rig_run(g, 1000);
+        go(g, 1, 0, APPLICATION_FINISHED);
+    }
+    const struct peer_host host = node_member_host(g->nodes[1], 1);
+    assert_true(host.app_failure_count > 0);
+    assert_in_range(host.failed_ms_ago, 0, 500);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        rig_test(the_host_report_has_the_time_of_repeated_exits),
         cmocka_unit_test(the_successor_suits_the_application),
         rig_test(the_member_that_asks_is_the_last_of_equal_ones),
         rig_test(all_members_know_the_hosts),

@@ -201,6 +201,31 @@ static bool drop_timeout_now(struct rig *g, raft_id from, raft_id to, const stru
     return msg->type == PEER_RAFT && msg->raft.type == RAFT_MSG_TIMEOUT_NOW;
 }
 
+static bool drop_appends_to_1(struct rig *, raft_id, raft_id to, const struct peer_msg *msg)
+{
+    return to == 1 && msg->type == PEER_RAFT && msg->raft.type == RAFT_MSG_APPEND;
+}
+
+/* Node 1 sees the next term begin, but hears from no leader. It learns of its removal when its
+ * connection is refused. Any voter could have won that term. */
+static void a_removed_leader_does_not_guess_its_successor(void **)
+{
+    const struct peer_change transfer = {.kind = PEER_CHANGE_TRANSFER, .id = 2};
+    struct rig g;
+
+    rig_grow(&g, 3, 3);
+    rig_run(&g, 300);
+    g.drop = drop_appends_to_1;
+    rig_change(&g, 1, 1, &transfer, 10000);
+    rig_run(&g, 50);
+    assert_code(remove_server(&g, 2, 1, false), 0);
+    rig_close_link(&g, 1, 3);
+    assert_code(rig_wait(&g, 1), -RD_EUNKNOWN_OUTCOME);
+    assert_int_equal(g.handovers[1].done, 1);
+    assert_int_equal(g.handovers[1].successor, 0);
+    rig_done(&g);
+}
+
 /* The removal itself has not begun. */
 static void a_leader_reports_that_its_hand_over_failed(void **state)
 {
@@ -529,6 +554,7 @@ int main(void)
         cmocka_unit_test(the_leader_is_removed_through_another),
         cmocka_unit_test(the_leader_is_demoted_by_its_successor),
         cmocka_unit_test(a_leader_reports_that_its_hand_over_failed),
+        cmocka_unit_test(a_removed_leader_does_not_guess_its_successor),
         cmocka_unit_test(an_uncommitted_removal_does_not_count),
         cmocka_unit_test(a_removal_that_was_done_is_not_refused),
         cmocka_unit_test(a_learner_is_not_removed_by_its_log_alone),

@@ -354,6 +354,45 @@ static void the_result_for_an_earlier_data_directory_ends_no_write(void **state)
     rig_done(&g);
 }
 
+/* Only node 1 can be elected, and it commits nothing. */
+static bool drop_acknowledgements(struct rig *g, raft_id from, raft_id to,
+                                  const struct peer_msg *msg)
+{
+    (void)keep_reply(g, from, to, msg);
+    return msg->type == PEER_RAFT && (msg->raft.type == RAFT_MSG_APPEND_REPLY ||
+                                      (msg->raft.type == RAFT_MSG_PRE_VOTE && from != 1));
+}
+
+/* The leader restarts from a checkpoint that precedes the removal of node 3. Its state then has the
+ * result of an old write, whose number the new data directory of node 3 uses again. */
+static void a_restarted_leader_uses_no_result_of_an_earlier_data_directory(void **)
+{
+    const struct peer_change add = rig_add(3);
+    struct rig g;
+
+    rig_grow(&g, 3, 3);
+    g.checkpoints = true;
+    rig_write(&g, 3, 1, "k", "old", 1000);
+    assert_code(rig_wait(&g, 1), 0);
+    rig_run(&g, 200);
+    g.checkpoints = false;
+    assert_code(remove_server(&g, 1, 3, false), 0);
+    rig_empty(&g, 3);
+    assert_code(rig_do(&g, 1, &add), 0);
+    rig_run(&g, 1000);
+
+    late_reply = (struct peer_msg){};
+    g.drop = drop_acknowledgements;
+    rig_restart(&g, 1);
+    rig_write(&g, 3, 2, "k", "new", 20000);
+    rig_run(&g, 3000);
+    assert_int_equal(rig_view(&g, 3).leader, 1);
+    assert_true(late_reply.type != PEER_FORWARD_REPLY || late_reply.forward_reply.result.code);
+    g.drop = nullptr;
+    assert_code(rig_wait(&g, 2), 0);
+    rig_done(&g);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -369,6 +408,7 @@ int main(void)
         cmocka_unit_test(a_task_lives_by_the_timeout_of_the_asking_node),
         cmocka_unit_test(a_late_proof_counts_for_the_next_question),
         cmocka_unit_test(the_result_for_an_earlier_data_directory_ends_no_write),
+        cmocka_unit_test(a_restarted_leader_uses_no_result_of_an_earlier_data_directory),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

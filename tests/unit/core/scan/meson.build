@@ -1,4 +1,5 @@
-tests += {'core/scan/outages': {'program': executable('test_scan_outages', 'test_outages.c',
-  link_with: node_fixture, dependencies: [scan, cmocka], kwargs: unit_build)}}
-tests += {'core/scan/context': {'program': executable('test_scan_context', 'test_context.c',
-  link_with: node_fixture, dependencies: [scan, cmocka], kwargs: unit_build)}}
+foreach name : ['context', 'outages', 'records']
+  exe = executable('test_scan_' + name, 'test_' + name + '.c', link_with: node_fixture, dependencies: [scan, cmocka],
+    kwargs: unit_build)
+  tests += {'core/scan/' + name: {'program': exe}}
+endforeach

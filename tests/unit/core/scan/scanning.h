@@ -3,6 +3,8 @@
 #define RAFTD_TESTS_SCAN_SCANNING_H
 
 #include "../node/leasing.h"
+#include "core/node/locks/lock_end.h"
+#include "core/node/locks/lock_queue.h"
 #include "core/scan/problem_scan.h"
 
 enum { NODES = 3, TTL_S = 10, START_MS = 60000, STEP_MS = 100 };
@@ -11,6 +13,7 @@ static struct {
     struct rig *rig;
     struct problem_scan surveys[NODES + 1];
     bool is_critical[NODES + 1]; /* the service "a", at the last look */
+    bool is_listed[NODES + 1];   /* the same, with any severity */
     bool is_unled[NODES + 1];    /* the lack of a leader is critical */
     bool lacks_standby[NODES + 1];
     char advice[NODES + 1][sizeof(struct problem){}.advice]; /* of the last `lock_down` */
@@ -22,7 +25,7 @@ static struct {
     uint64_t waiting;               /* this one, too */
 } w;
 
-static void look(raft_id id)
+static inline void look(raft_id id)
 {
     static struct lock_scan locks;
     static struct scan_result seen;
@@ -37,9 +40,10 @@ static void look(raft_id id)
     lock_scan_all(w.rig->nodes[id], in.now, in.wall_ms, &locks);
     problem_scan_run(&w.surveys[id], w.rig->nodes[id], &in, &seen, &line);
     buf_done(&line);
-    w.is_critical[id] = w.is_unled[id] = w.lacks_standby[id] = false;
+    w.is_critical[id] = w.is_listed[id] = w.is_unled[id] = w.lacks_standby[id] = false;
     PROBLEM_EACH (p, &seen.problems) {
         w.is_critical[id] |= p->severity == SEVERITY_CRITICAL && strcmp(p->subject, "a") == 0;
+        w.is_listed[id] |= strcmp(p->subject, "a") == 0;
         w.is_unled[id] |= p->severity == SEVERITY_CRITICAL && !p->subject[0];
         w.lacks_standby[id] |=
             p->code == PROBLEM_APPLICATION_NO_STANDBY || p->code == PROBLEM_LOCK_NO_STANDBY;
@@ -50,7 +54,7 @@ static void look(raft_id id)
     w.alarms += w.is_critical[id];
 }
 
-static void look_on_all(void)
+static inline void look_on_all(void)
 {
     for (raft_id id = 1; id <= NODES; id++) {
         if (!w.rig->dead[id]) {
@@ -59,7 +63,7 @@ static void look_on_all(void)
     }
 }
 
-static void run(mono_ms duration)
+static inline void run(mono_ms duration)
 {
     for (mono_ms passed = 0; passed < duration; passed += STEP_MS) {
         if (w.renewed && passed % 1000 == 0) {
@@ -74,7 +78,7 @@ static void run(mono_ms duration)
     }
 }
 
-static void open_cluster(void **state)
+static inline void open_cluster(void **state)
 {
     memset(&w, 0, sizeof w);
     w.rig = cluster(state, NODES, NODES);
@@ -85,7 +89,7 @@ static void open_cluster(void **state)
     run(5000);
 }
 
-static void restart(raft_id id)
+static inline void restart(raft_id id)
 {
     rig_restart(w.rig, id);
     node_set_drained(w.rig->nodes[id], false);
@@ -93,7 +97,7 @@ static void restart(raft_id id)
 }
 
 /* Only node 1 runs for that time. Returns when it has no critical lack of a leader any more. */
-static void lose_quorum(mono_ms duration)
+static inline void lose_quorum(mono_ms duration)
 {
     rig_kill(w.rig, 2);
     rig_kill(w.rig, 3);
@@ -107,7 +111,7 @@ static void lose_quorum(mono_ms duration)
 }
 
 /* The service stays critical on node 1 for that time. */
-static void assert_stays_critical(mono_ms duration)
+static inline void assert_stays_critical(mono_ms duration)
 {
     for (mono_ms passed = 0; passed < duration; passed += STEP_MS) {
         assert_true(w.is_critical[1]);
@@ -115,7 +119,7 @@ static void assert_stays_critical(mono_ms duration)
     }
 }
 
-static void assert_critical_within(mono_ms from, mono_ms to)
+static inline void assert_critical_within(mono_ms from, mono_ms to)
 {
     run(from);
     assert_int_equal(w.alarms, 0);
@@ -125,10 +129,88 @@ static void assert_critical_within(mono_ms from, mono_ms to)
     }
 }
 
-static void assert_no_alarm(mono_ms duration)
+static inline void assert_no_alarm(mono_ms duration)
 {
     run(duration);
     assert_int_equal(w.alarms, 0);
+}
+
+/* ---- The application "a" ---- */
+
+static inline void come_as(raft_id id, struct application copy)
+{
+    w.copies[id] = copy;
+    w.copies[id].name = "a";
+    w.copies[id].pid = copy.pid ? copy.pid : ++w.pids;
+    assert_int_equal(node_application_begin(w.rig->nodes[id], &w.copies[id]), 0);
+    node_application_set_starting(w.rig->nodes[id], &w.copies[id], copy.start_timeout_ms > 0);
+    w.rig->woken[id] = true;
+}
+
+static inline void come(raft_id id, uint32_t start_ms)
+{
+    come_as(id, (struct application){.is_exec = true, .start_timeout_ms = start_ms});
+}
+
+static inline void go(raft_id id, enum application_end how)
+{
+    node_application_end(w.rig->nodes[id], &w.copies[id], how);
+    w.rig->woken[id] = true;
+}
+
+/* Only the leader has a copy, so the leadership stays. */
+static inline void open_application(void **state, uint32_t start_ms)
+{
+    open_cluster(state);
+    come(1, start_ms);
+    node_application_set_starting(w.rig->nodes[1], &w.copies[1], false);
+    run(15000);
+}
+
+/* ---- The lock "a" ---- */
+
+static inline void apply(struct blob *txn)
+{
+    (void)succeeds(w.rig, transact(w.rig, 1, txn));
+}
+
+static inline void note(uint64_t lease, uint32_t flags)
+{
+    const struct status_record n = {.lease = lease,
+                                    .flags = CANDIDATE_SERVICE | flags,
+                                    .member = 1,
+                                    .lock_name = cursor_over("a", 1)};
+    struct buf memory = BUF_INIT;
+    struct state_txn txn;
+
+    state_txn_init(&txn);
+    status_record_put(state_at(w.rig, 1), &n, &memory, &txn);
+    apply(state_txn_to_blob(&txn));
+    buf_done(&memory);
+}
+
+static inline void enter(uint64_t lease, raft_id member)
+{
+    struct lock_queue_entry contest;
+
+    lock_queue_init(&contest, "a", 1, lease);
+    contest.member = member;
+    apply(lock_queue_enter_txn(&contest, NULL, 0, TTL_S));
+}
+
+static inline void release(uint64_t lease, enum lock_end reason)
+{
+    apply(lock_end_revoke_txn(&(struct state_op){.type = STATE_OP_REVOKE, .lease = lease}, reason));
+}
+
+/* The lease 1 holds a listed lock. */
+static inline void open_lock(void **state)
+{
+    open_cluster(state);
+    enter(1, 1);
+    w.listed = (struct application_list){.is_configured = true, .count = 1, .names = {"a"}};
+    w.renewed = 1;
+    run(15000);
 }
 
 #endif

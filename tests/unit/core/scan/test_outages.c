@@ -1,39 +1,7 @@
 /* When the outage of a service is critical. `sim --truth` holds the same rules against clients. */
-#include "core/node/locks/lock_end.h"
-#include "core/node/locks/lock_queue.h"
 #include "scanning.h"
 
 /* ---- Applications ---- */
-
-static void come_as(raft_id id, struct application copy)
-{
-    w.copies[id] = copy;
-    w.copies[id].name = "a";
-    w.copies[id].pid = copy.pid ? copy.pid : ++w.pids;
-    assert_int_equal(node_application_begin(w.rig->nodes[id], &w.copies[id]), 0);
-    node_application_set_starting(w.rig->nodes[id], &w.copies[id], copy.start_timeout_ms > 0);
-    w.rig->woken[id] = true;
-}
-
-static void come(raft_id id, uint32_t start_ms)
-{
-    come_as(id, (struct application){.is_exec = true, .start_timeout_ms = start_ms});
-}
-
-static void go(raft_id id, enum application_end how)
-{
-    node_application_end(w.rig->nodes[id], &w.copies[id], how);
-    w.rig->woken[id] = true;
-}
-
-/* Only the leader has a copy, so the leadership stays. */
-static void open_application(void **state, uint32_t start_ms)
-{
-    open_cluster(state);
-    come(1, start_ms);
-    node_application_set_starting(w.rig->nodes[1], &w.copies[1], false);
-    run(15000);
-}
 
 static void a_crash_is_critical_after_10_s(void **state)
 {
@@ -232,50 +200,6 @@ static void a_member_that_returns_revives_no_outage(void **state)
 }
 
 /* ---- Locks ---- */
-
-static void apply(struct blob *txn)
-{
-    (void)succeeds(w.rig, transact(w.rig, 1, txn));
-}
-
-static void note(uint64_t lease, uint32_t flags)
-{
-    const struct status_record n = {.lease = lease,
-                                    .flags = CANDIDATE_SERVICE | flags,
-                                    .member = 1,
-                                    .lock_name = cursor_over("a", 1)};
-    struct buf memory = BUF_INIT;
-    struct state_txn txn;
-
-    state_txn_init(&txn);
-    status_record_put(state_at(w.rig, 1), &n, &memory, &txn);
-    apply(state_txn_to_blob(&txn));
-    buf_done(&memory);
-}
-
-static void enter(uint64_t lease, raft_id member)
-{
-    struct lock_queue_entry contest;
-
-    lock_queue_init(&contest, "a", 1, lease);
-    contest.member = member;
-    apply(lock_queue_enter_txn(&contest, NULL, 0, TTL_S));
-}
-
-static void release(uint64_t lease, enum lock_end reason)
-{
-    apply(lock_end_revoke_txn(&(struct state_op){.type = STATE_OP_REVOKE, .lease = lease}, reason));
-}
-
-/* The lease 1 holds a listed lock. */
-static void open_lock(void **state)
-{
-    open_cluster(state);
-    enter(1, 1);
-    w.listed = (struct application_list){.is_configured = true, .count = 1, .names = {"a"}};
-    w.renewed = 1;
-    run(15000);
-}
 
 static void a_holder_that_stops_slowly_is_down_only_after_a_failure(void **state)
 {

@@ -1,0 +1,257 @@
+/* The record of a service stays true when two events overlap, such as an outage and the loss of the
+ * leader. */
+#include "scanning.h"
+
+enum { LONG_TTL_S = 40 }; /* such a lease outlives each test */
+
+static const struct service_status *status_on(raft_id id, enum service_kind kind)
+{
+    const struct service_record *r =
+        services_find(node_services(w.rig->nodes[id]), kind, problem_subject_of_name("a"));
+
+    assert_non_null(r);
+    return &r->status;
+}
+
+/* ---- Applications ---- */
+
+static void a_handover_does_not_hide_the_election_between_two_polls(void **state)
+{
+    open_application(state, START_MS);
+    come(2, START_MS);
+    come(3, START_MS);
+    run(3000);
+    rig_kill(w.rig, 1);
+    rig_run(w.rig, SCAN_INTERVAL_MS);
+    (void)hand_over(w.rig, rig_leader(w.rig) == 2 ? 3 : 2);
+    run(12000);
+    assert_true(w.is_critical[2] && w.is_critical[3]);
+}
+
+/* The member cannot see whether the new instance has kept running. */
+static void an_outage_continues_if_the_leader_is_lost_during_the_proof(void **state)
+{
+    open_application(state, 0);
+    for (int crashes = 0; crashes < 2; crashes++) {
+        go(1, APPLICATION_FAILED);
+        run(3500);
+        come(1, 0);
+    }
+    run(1000);
+    assert_int_equal(status_on(1, SERVICE_APPLICATION)->state, SERVICE_PROVING);
+    rig_kill(w.rig, 2);
+    rig_kill(w.rig, 3);
+    run(5000);
+    assert_true(w.is_critical[1]);
+}
+
+/* Node 3 stays a follower. Its leader reports as one that has no lease yet, and so does not know the
+ * state of the applications. */
+static bool report_without_a_lease(struct rig *, raft_id from, raft_id, const struct peer_msg *msg)
+{
+    if (msg->type == PEER_PROGRESS) {
+        msg->progress->application_state = APPLICATION_UNKNOWN;
+    }
+    return from == 3 && msg->type == PEER_RAFT && msg->raft.type == RAFT_MSG_PRE_VOTE;
+}
+
+static void an_election_is_an_outage_before_the_applications_are_reported(void **state)
+{
+    open_application(state, START_MS);
+    rig_kill(w.rig, 1);
+    rig_kill(w.rig, 2);
+    run(20000);
+    w.rig->drop = report_without_a_lease;
+    restart(1);
+    restart(2);
+    rig_run(w.rig, 2000);
+    look(3);
+    assert_true(w.is_listed[3]);
+}
+
+static void list_application(void)
+{
+    const struct application_list listed = {.is_configured = true, .count = 1, .names = {"a"}};
+
+    for (raft_id id = 1; id <= NODES; id++) {
+        node_set_expected_apps(w.rig->nodes[id], &listed);
+    }
+}
+
+/* Node 1 waits alone for 20 s, and no member has a record of the service. */
+static void restart_all_slowly(void)
+{
+    restart(1);
+    list_application();
+    lose_quorum(20000);
+    list_application();
+}
+
+static void an_application_that_is_missing_after_a_restart_of_all_has_lost_the_quorum(void **state)
+{
+    open_cluster(state);
+    restart_all_slowly();
+    assert_true(status_on(1, SERVICE_APPLICATION)->lost_quorum);
+}
+
+/* A table without a history would give way to that of a member which has only just started. */
+static void the_time_without_a_leader_is_a_part_of_the_history(void **state)
+{
+    open_cluster(state);
+    const service_time restarted_at = (service_time)w.rig->now;
+
+    restart_all_slowly();
+    assert_true(node_services(w.rig->nodes[1])->history_began_at < restarted_at + 1000);
+}
+
+static void a_lone_name_stays_missing_when_its_member_forgets_that_it_has_run(void **state)
+{
+    struct application other = {.is_exec = true, .name = "b", .pid = 100};
+
+    open_cluster(state);
+    come_as(1, (struct application){.is_exec = true, .rank = APPLICATION_OTHER});
+    run(15000);
+    assert_int_equal(node_application_begin(w.rig->nodes[2], &other), 0);
+    (void)hand_over(w.rig, 2);
+    run(15000);
+    restart(1);
+    come_as(1, (struct application){.is_exec = true, .rank = APPLICATION_OTHER});
+    run(15000);
+    assert_true(service_is_in_outage(status_on(2, SERVICE_APPLICATION)));
+    node_application_end(w.rig->nodes[2], &other, APPLICATION_STOPPED);
+}
+
+/* ---- Locks ---- */
+
+/* Enters the queue as raftctl does, which renews its lease four times in each TTL. */
+static void enter_as_raftctl(const char *name, uint64_t lease, raft_id member)
+{
+    const struct status_record record = {.lease = lease,
+                                         .flags = CANDIDATE_SERVICE,
+                                         .member = member,
+                                         .lock_name = cursor_over(name, strlen(name))};
+    struct buf memory = BUF_INIT;
+    struct lock_queue_entry entry;
+    struct state_txn more;
+
+    state_txn_init(&more);
+    status_record_put(state_at(w.rig, 1), &record, &memory, &more);
+    lock_queue_init(&entry, name, strlen(name), lease);
+    entry.member = member;
+    entry.yields_when_asked = true;
+    entry.extra_ops = &more;
+    apply(lock_queue_enter_txn(&entry, nullptr, 0, LONG_TTL_S));
+    buf_done(&memory);
+}
+
+/* Two holders freeze, and the next leader gives their leases another TTL. The problem of the first
+ * lock must not hide that of the second. */
+static void a_member_that_loses_its_leader_lists_each_overdue_holder(void **state)
+{
+    open_cluster(state);
+    w.listed = (struct application_list){.is_configured = true, .count = 2, .names = {"b", "a"}};
+    enter_as_raftctl("a", w.renewed = 1, 1);
+    enter_as_raftctl("b", w.waiting = 2, 1);
+    run(15000);
+    w.renewed = w.waiting = 0;
+    run(15000);
+    (void)hand_over(w.rig, 2);
+    assert_no_alarm(9000);
+    rig_kill(w.rig, 2);
+    rig_kill(w.rig, 3);
+    run(2000);
+    assert_true(w.is_critical[1] && !w.is_unled[1]);
+}
+
+static void a_holder_whose_member_dies_does_not_continue_its_proof(void **state)
+{
+    open_lock(state);
+    w.renewed = 0;
+    release(1, LOCK_END_DIED);
+    run(6000);
+    enter(2, 3);
+    run(STEP_MS);
+    assert_int_equal(status_on(1, SERVICE_LOCK)->state, SERVICE_PROVING);
+    rig_kill(w.rig, 3);
+    run(5000);
+    assert_true(w.is_critical[1] && w.is_critical[2]);
+}
+
+/* The client may have died with its member, and the next leader gives its lease another TTL. */
+static void a_holder_is_unconfirmed_after_a_short_absence_of_its_member(void **state)
+{
+    open_cluster(state);
+    enter(w.renewed = 1, 3);
+    w.listed = (struct application_list){.is_configured = true, .count = 1, .names = {"a"}};
+    run(15000);
+    w.renewed = 0;
+    rig_kill(w.rig, 3);
+    run(2000);
+    restart(3);
+    run(1000);
+    (void)hand_over(w.rig, 2);
+    run(1000);
+    assert_int_equal(status_on(2, SERVICE_LOCK)->state, SERVICE_UNCONFIRMED);
+}
+
+/* raftctl starts its program only after a renewal as the holder. */
+static void a_standby_that_froze_in_the_queue_ends_no_outage(void **state)
+{
+    open_lock(state);
+    enter_as_raftctl("a", w.waiting = 2, 2);
+    run(3000);
+    w.waiting = 0;
+    run(3000);
+    w.renewed = 0;
+    release(1, LOCK_END_DIED);
+    run(5000);
+    assert_true(service_is_in_outage(status_on(1, SERVICE_LOCK)));
+    w.renewed = 2;
+    run(3000);
+    assert_int_equal(status_on(1, SERVICE_LOCK)->state, SERVICE_UP);
+}
+
+/* The standby gets the lock while it is being stopped, and releases it without a start. */
+static void a_stop_on_all_hosts_is_no_failure_of_the_standby(void **state)
+{
+    open_cluster(state);
+    enter_as_raftctl("a", w.renewed = 1, 1);
+    enter_as_raftctl("a", 2, 2);
+    run(15000);
+    w.renewed = 0;
+    release(1, LOCK_END_STOPPED);
+    release(2, LOCK_END_RELEASED);
+    run(1000);
+    assert_int_equal(status_on(1, SERVICE_LOCK)->failures, 0);
+}
+
+/* The members do not poll until the second holder has the lock, so their record is new. */
+static void a_new_record_takes_no_failure_from_long_before_its_holder(void **state)
+{
+    open_cluster(state);
+    enter(1, 1);
+    release(1, LOCK_END_DIED);
+    rig_run(w.rig, 60000);
+    enter_as_raftctl("a", w.renewed = 2, 1);
+    assert_no_alarm(5000);
+}
+
+int main()
+{
+    const struct CMUnitTest tests[] = {
+        rig_test(a_handover_does_not_hide_the_election_between_two_polls),
+        rig_test(an_outage_continues_if_the_leader_is_lost_during_the_proof),
+        rig_test(an_election_is_an_outage_before_the_applications_are_reported),
+        rig_test(an_application_that_is_missing_after_a_restart_of_all_has_lost_the_quorum),
+        rig_test(the_time_without_a_leader_is_a_part_of_the_history),
+        rig_test(a_lone_name_stays_missing_when_its_member_forgets_that_it_has_run),
+        rig_test(a_member_that_loses_its_leader_lists_each_overdue_holder),
+        rig_test(a_holder_whose_member_dies_does_not_continue_its_proof),
+        rig_test(a_holder_is_unconfirmed_after_a_short_absence_of_its_member),
+        rig_test(a_standby_that_froze_in_the_queue_ends_no_outage),
+        rig_test(a_stop_on_all_hosts_is_no_failure_of_the_standby),
+        rig_test(a_new_record_takes_no_failure_from_long_before_its_holder),
+    };
+
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
+}
