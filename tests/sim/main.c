@@ -3,11 +3,9 @@
  *   sim --seed N [--verbose]              one seed in this process
  *   sim --seeds FROM..TO [--jobs N]       a range, spread over worker processes
  *       [--failures N]                    stop after so many violations (default 5)
- *   --level-1                             with both: no leases and no watches
- *   --no-contests                         with both: no contestants
  *   --copies                              with both: only the simulation of supervisors (copies.h)
- *   --dense                               with both: as --level-1, but dense in changes of the
- *                                         members, ids that are added again, and hand-overs
+ *   --dense                               with both: no leases and no watches, but dense in changes
+ *                                         of the members, ids that are added again, and hand-overs
  *   --planned                             with both: only planned work beside faults that stand
  *                                         still (planned.h)
  *   --rollouts                            with both: only minutes in the life of applications
@@ -58,11 +56,9 @@ static void where(void *arg, char *text, unsigned text_size)
 
 static int usage(void)
 {
-    (void)fprintf(stderr,
-                  "usage: sim --seed N [--verbose] [MODE]\n"
-                  "       sim --seeds FROM..TO [--jobs N] [--failures N] [MODE]\n"
-                  "MODE: --level-1, --no-contests, --copies, --dense, --planned, --rollouts, "
-                  "--truth or --swaps\n");
+    (void)fprintf(stderr, "usage: sim --seed N [--verbose] [MODE]\n"
+                          "       sim --seeds FROM..TO [--jobs N] [--failures N] [MODE]\n"
+                          "MODE: --copies, --dense, --planned, --rollouts, --truth or --swaps\n");
     return 2;
 }
 
@@ -86,16 +82,14 @@ static bool parse_flag(const char *word, struct sim_options *o)
     const struct {
         const char *name;
         bool *is_set;
-    } flags[] = {{"--verbose", &o->verbose},        {"--no-contests", &o->no_contests},
-                 {"--copies", &o->only_copies},     {"--dense", &o->is_dense},
-                 {"--level-1", &o->level_1},        {"--planned", &o->only_planned},
+    } flags[] = {{"--verbose", &o->verbose},        {"--copies", &o->only_copies},
+                 {"--dense", &o->is_dense},         {"--planned", &o->only_planned},
                  {"--rollouts", &o->only_rollouts}, {"--truth", &o->only_truth},
                  {"--swaps", &o->only_swaps}};
 
     for (size_t i = 0; i < sizeof flags / sizeof *flags; i++) {
         if (strcmp(word, flags[i].name) == 0) {
             *flags[i].is_set = true;
-            o->level_1 |= o->is_dense;
             return true;
         }
     }

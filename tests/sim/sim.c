@@ -506,13 +506,12 @@ static void run_with_model(uint64_t seed, const struct sim_options *options,
 {
     struct sim *s = begin(seed, 0x1ea5e5, options);
 
-    s->level_1 = options->level_1;
+    s->level_1 = options->is_dense;
     s->has_swaps = options->only_swaps;
-    s->is_founded_earlier = options->level_1 || options->no_contests || seed % 4 < 2;
-    s->has_applications = (options->is_dense || !(options->level_1 || options->no_contests)) &&
-                          hash64_mix(seed, 36) % 3 == 0;
+    s->is_founded_earlier = options->is_dense || seed % 4 < 2;
+    s->has_applications = hash64_mix(seed, 36) % 3 == 0;
     setup_all(s);
-    if (!s->level_1 && !options->no_contests) {
+    if (!s->level_1) {
         contestants_setup(s);
         s->is_restless = seed % 8 == 2 || seed % 16 == 7;
     }
@@ -579,7 +578,7 @@ void sim_run(uint64_t seed, const struct sim_options *options, struct sim_stats 
         return;
     }
     /* Each kind in one seed of four, so that they take little of the time. */
-    if (!options->level_1 && !options->no_contests && seed % 2 == 0) {
+    if (seed % 2 == 0) {
         run_outage(seed, seed % 4 == 2, options, total);
     }
     if (seed % 3 == 0) {
@@ -591,7 +590,7 @@ void sim_run(uint64_t seed, const struct sim_options *options, struct sim_stats 
     if (seed % 5 == 1) {
         run_story(seed, stuck_setup, stuck_run, options, total);
     }
-    if (!options->level_1 && !options->no_contests && seed % 11 == 0) {
+    if (seed % 11 == 0) {
         run_story(seed, rollouts_setup, rollouts_run, options, total);
     }
     if (seed % 10 == 1) {

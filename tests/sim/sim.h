@@ -432,10 +432,8 @@ struct sim_knobs {
 
 struct sim_options {
     bool verbose;
-    bool level_1; /* no leases and no watches */
-    bool no_contests;
     bool only_copies;  /* only an outage with copies.h */
-    bool is_dense;     /* in changes of the members and of the leader */
+    bool is_dense;     /* in changes of the members and of the leader, at level 1 */
     bool only_planned; /* only planned.h */
     bool only_rollouts;
     bool only_truth; /* only truth.h */
@@ -446,7 +444,8 @@ struct sim {
     uint64_t seed;
     const char *mode; /* the option that a repeat needs, after a blank; "": none */
     bool is_dense, has_applications, has_swaps;
-    bool verbose, level_1;
+    bool verbose;
+    bool level_1;            /* no leases and no watches */
     bool is_founded_earlier; /* at level 1, as in the stored data of the first releases */
     struct prng prng;
     struct prng level_2_prng; /* for all that `level_1` leaves out */
