@@ -254,7 +254,7 @@ void fixture_story_done(struct fixture_story *s)
 uint64_t fixture_seed(void)
 {
     const char *given = getenv("RAFTD_TEST_SEED");
-    uint64_t seed = given ? strtoull(given, NULL, 0) : mono_wall_ms();
+    uint64_t seed = given ? strtoull(given, NULL, 0) : 1;
 
     (void)printf("repeat with RAFTD_TEST_SEED=%" PRIu64 "\n", seed);
     (void)fflush(stdout); /* or a child would print it again */

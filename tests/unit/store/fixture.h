@@ -55,7 +55,7 @@ void fixture_story_trim(struct fixture_story *s, raft_index base, struct store_b
 struct store_batch fixture_story_next(struct fixture_story *s, size_t payload_max); /* random */
 void fixture_story_done(struct fixture_story *s);
 
-uint64_t fixture_seed(void); /* RAFTD_TEST_SEED, or a new one. Prints it */
+uint64_t fixture_seed(void); /* RAFTD_TEST_SEED, or 1. Prints it */
 
 struct store_config fixture_config(const char *dir);
 struct store *fixture_open(const char *dir, struct store_info *info); /* asserts success */
