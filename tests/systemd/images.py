@@ -17,6 +17,7 @@ from collections.abc import Iterator
 import installed
 from harness import ROOT
 from hosts import Host, Hosts, bridge, on_each, sh
+from release_files import ARCH, VERSION
 from releases import PREVIOUS
 
 IN_HOSTS = ["systemd-sysv", "dbus", "iproute2", "openssh-client", "openssh-server", "sudo", "procps", "curl",
@@ -77,11 +78,12 @@ def previous_package() -> pathlib.Path:
 
 @functools.cache
 def release_files() -> dict[str, pathlib.Path]:
-    """The "archive" and the "rpm" of the present files."""
-    with making(ROOT / "build/release"), tempfile.TemporaryDirectory() as out:
-        sh(ROOT / "scripts/build-release", "--out", out, timeout=BUILD_S)
-        return {kind: own_copy(next(pathlib.Path(out).glob(pattern)))
-                for kind, pattern in (("archive", "raftd-*.tar.gz"), ("rpm", "raftd-*.rpm"))}
+    """The "archive" and the "rpm" under test: those in the directory RAFTD_TEST_RELEASE, or else new ones."""
+    with making(ROOT / "build/release"):
+        if not (given := os.environ.get("RAFTD_TEST_RELEASE")):
+            sh(ROOT / "scripts/build-release", timeout=BUILD_S)
+        return {kind: own_copy(next(pathlib.Path(given or ROOT / "build/release").glob(f"raftd-{VERSION}-{rest}")))
+                for kind, rest in (("archive", f"linux-{ARCH}.tar.gz"), ("rpm", f"*.{platform.machine()}.rpm"))}
 
 
 def minimal_debian(release: str, debs: list[pathlib.Path], more: list[str]) -> pathlib.Path:
