@@ -107,5 +107,7 @@ def test_an_application_says_that_it_waits_for_the_stop_of_another_one(make_clus
                        "both run")
         wait_until(lambda: all(each["waits_on"] for each in leader.status()["applications"]), 30, "both wait")
         crash.touch()
-        problem = await_problem(standby, "application_down", "billing", "critical")
-        assert f"until mail has stopped on n{leader.id}" in problem["summary"] and not mail.commands()
+        # The move begins when the standby's instance has been connected for 10 s, at about the time of the problem.
+        wait_until(lambda: f"until mail has stopped on n{leader.id}" in await_problem(
+            standby, "application_down", "billing", "critical")["summary"], 30, "the problem names the other one")
+        assert not mail.commands()

@@ -89,6 +89,7 @@ def _first(make_cluster):
     return node
 
 
+@pytest.mark.timed
 def test_a_join_raises_no_problem(first):
     with watched([first], poll_s=0) as seen:
         second = grow(first)
