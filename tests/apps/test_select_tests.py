@@ -1,6 +1,5 @@
 """scripts/select-tests in a small repository, and the rules for tests/cluster on which it depends."""
 import re
-import runpy
 import shutil
 import subprocess
 
@@ -121,13 +120,6 @@ def test_a_syntax_error_is_named(repository):
     assert done.returncode == 1 and f"{LOCKS}:2: " in done.stderr
 
 
-def test_the_usual_tests_do_not_depend_on_the_change(repository):
-    repository.write("tests/lib/harness.py", "")
-    repository.write("tests/cluster/members/test_membership.py", FILE)
-    assert set(repository.select("--usual")) == {"tests/cluster/members/test_membership.py", *(
-        f"tests/cluster/{name}/test_{name}.py::test_main" for name in DIRECTORIES)}
-
-
 def test_each_file_of_cluster_tests_can_be_selected():
     files = list((ROOT / "tests/cluster").rglob("test_*.py"))
     assert sorted({str(file.parent.relative_to(ROOT / "tests/cluster")) for file in files}) == DIRECTORIES
@@ -139,8 +131,8 @@ def test_each_file_of_cluster_tests_can_be_selected():
 
 def test_the_usual_files_exist():
     """A file with a new name would leave a plain scripts/test in silence."""
-    assert not [name for name in runpy.run_path(str(ROOT / "scripts/select-tests"))["USUAL"]
-                if not (ROOT / name).exists()]
+    usual, = re.findall(r"^usual_tests=.*", (ROOT / "scripts/test").read_text(), re.M)
+    assert not [name for name in re.findall(r"\w+\.py", usual) if not any(ROOT.glob(f"tests/cluster/*/{name}"))]
 
 
 def test_the_table_names_paths_that_exist():

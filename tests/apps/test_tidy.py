@@ -183,3 +183,17 @@ def test_only_the_named_files_are_checked(tree):
     for name in "ab":
         (tree / f"daemon/{name}.c").write_text("int is_told;\n")
     assert [line.partition(":")[0] for line in tidy(tree, "daemon/b.c")] == ["daemon/b.c"]
+
+
+def test_the_changed_files_are_formatted_and_linted(tmp_path):
+    shutil.copytree(ROOT / "scripts", tmp_path / "scripts")
+    shutil.copytree(ROOT / "tests/lib", tmp_path / "tests/lib")
+    shutil.copy(ROOT / ".clang-format", tmp_path)
+    (tmp_path / "daemon").mkdir()
+    (tmp_path / "daemon/old.h").write_text("int  is_told;\n")
+    subprocess.run("git init -qb main; git add .; git -c user.name=x -c user.email=x@localhost commit -qm x",
+                   shell=True, cwd=tmp_path, check=True)
+    (tmp_path / "daemon/new.h").write_text("int  is_told;\n")
+    done = subprocess.run([tmp_path / "scripts/test", "--only", "lint"], capture_output=True, text=True, check=False)
+    assert done.returncode == 1 and "new.h:1: is_told has the retired word" in done.stdout, done
+    assert "old.h" not in done.stdout and (tmp_path / "daemon/new.h").read_text() == "int is_told;\n"
