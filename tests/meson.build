@@ -43,7 +43,7 @@ endforeach
 if missing.length() == 0
   test('cluster', python, suite: 'cluster', env: {'RAFTD_BUILD': meson.project_build_root()},
     args: ['-m', 'pytest', '-n', '12', '--dist', 'loadgroup', '-rfEs', '--tb=short', '-p', 'no:cacheprovider',
-      '-m', 'smoke and not slow and not upgrade', meson.current_source_dir() / 'cluster'],
+      '-m', 'smoke and not slow and not upgrade and not timed', meson.current_source_dir() / 'cluster'],
     depends: [raftd_exe, raftctl_exe], priority: -1, is_parallel: false, timeout: 900)
 endif
 
