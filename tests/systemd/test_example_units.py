@@ -80,7 +80,7 @@ def test_rights_of_an_app(hosts):
 
 
 def test_lock(hosts):
-    """The installed example outlasts a restart of raftd. If both stop, as at a shutdown, it releases its lock."""
+    """The installed example survives a restart of raftd. If both stop, as at a shutdown, it releases its lock."""
     def copies() -> list[str]:
         return [host.run("pidof", "locked-app", check=False) for host in hosts]
 
