@@ -275,13 +275,11 @@ def test_secrets_are_kept_out_of_temporary_and_public_files():
 
 @pytest.mark.heavy
 def test_an_application_has_90_s_to_stop(plan, tmp_path):
-    tasks = [{"template": {"src": f"{ROLE}/templates/application.service.j2", "dest": f"{tmp_path}/{version}"},
-              "vars": {"raftd_host": {"installed": version}}} for version in (VERSION, "0.9.0")]
+    tasks = [{"template": {"src": f"{ROLE}/templates/application.service.j2", "dest": f"{tmp_path}/unit"}}]
     item = {"key": "a", "value": plan(applications={"a": {"command": "x"}})["applications"]["a"]}
     assert play(tmp_path, tasks, {"item": item, "raftd_plan": plan()}).returncode == 0
     assert {"ExecStart=raftctl exec --name %N -- x", "TimeoutStopSec=90s"} <= {
-        *(tmp_path / VERSION).read_text().splitlines()}
-    assert "--name %N --grace 4s -- x" in (tmp_path / "0.9.0").read_text()
+        *(tmp_path / "unit").read_text().splitlines()}
     own = plan(applications={"a": {"command": "x", "grace": "2s"}})
     assert own["applications"]["a"]["arguments"] == "--grace 2s -- x"
 
@@ -296,11 +294,10 @@ def test_a_reload_may_need_a_restart(tmp_path, answer, is_accepted):
 
 
 @pytest.mark.heavy
-@pytest.mark.parametrize(("voters", "version", "options"), [
-    (3, VERSION, ""), (2, VERSION, " --few-voters"), (2, "0.9.0", " --force"), (1, VERSION, " --force")])
-def test_a_turn_is_forced_only_without_an_alternative(tmp_path, voters, version, options):
+@pytest.mark.parametrize(("voters", "options"), [(3, ""), (2, " --few-voters"), (1, " --force")])
+def test_a_turn_is_forced_only_without_an_alternative(tmp_path, voters, options):
     status = json.dumps({"role": "voter", "node": {"id": 1}, "members": [{"role": "voter"}] * voters})
-    fake_raftctl(tmp_path, f"if [ $1 = --version ]; then echo raftctl {version}; else echo '{status}'; fi")
+    fake_raftctl(tmp_path, f"echo '{status}'")
     assert play(tmp_path, [{"raftd.cluster.turn": {"script": "true"}}], {}).returncode == 0
     assert f"maintain --wait-timeout=20s{options} -- " in (tmp_path / "calls").read_text()
 

@@ -161,8 +161,8 @@ def service_lines(given: Any, where: str) -> Lines:
 
 
 def take_overrides(settings: Json, where: str) -> dict[str, str]:
-    """Removes the keys that override a refusal, and returns them as environment variables. 0.9.0 would refuse these
-    keys but ignores the variables, so they can be set before an upgrade, and can stay after a downgrade."""
+    """Removes the keys that override a refusal, and returns them as environment variables. Hosts have them in that
+    form, and any other form would change their files and restart their services."""
     variables = {}
     for key in (key for key in OVERRIDES if key in settings):
         variable, on, off = OVERRIDES[key]
@@ -197,7 +197,7 @@ def application(name: str, where: str, settings: Json, directories: list[str]) -
     options = {f"--{key}": text(settings.get(key), f"{where}.{key}") for key in ("grace", "check")}
     arguments = [*(each for pair in options.items() if pair[1] for each in pair), "--", *command,
                  *words(settings.get("args"), f"{where}.args")]
-    return {"file": file, "program": command[0], "words": arguments, "has_grace": bool(options["--grace"]),
+    return {"file": file, "program": command[0], "words": arguments,
             "arguments": " ".join(map(for_systemd, arguments)).replace("$", "$$"),
             "label": for_systemd(f"RAFTCTL_LABEL={label}") if label else None,
             "service": service_lines(settings.get("service"), f"{where}.service")}
@@ -364,7 +364,7 @@ def application_checks(own: Json) -> list[Json]:
         user = dict(each["service"]).get("User")
         variables = [word for key, value in each["service"] if key == "Environment"
                      for word in re.findall(r"\bRAFTCTL_UNSUPERVISED=\w+", value)]
-        checks.append({"name": f"the application {name}", "is_exec": True, "is_privileged": user in ("root", "0"),
+        checks.append({"name": f"the application {name}", "is_privileged": user in ("root", "0"),
                        "command": shlex.join(["env", *variables, *assignments(own, f"{name}.service"), "raftctl",
                                               "exec", "--dry-run", "--name", name, *each["words"]])})
     return checks

@@ -41,8 +41,3 @@ def raftctl(module: Any, *words: str) -> Optional[Json]:
     program = module.get_bin_path("raftctl")
     status, output, _ = module.run_command([program, "--json", *words]) if program else (1, "", "")
     return None if status else json.loads(output)
-
-
-def is_0_9(module: Any) -> bool:
-    """Returns true if raftctl is that of 0.9.0, which lacks some options."""
-    return bool(module.run_command(["raftctl", "--version"])[1].split()[1:2] == ["0.9.0"])

@@ -9,7 +9,7 @@ from typing import Any, Dict, Iterator, List, Optional, Set, Tuple
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible_collections.raftd.cluster.plugins.module_utils.host import (MAINTAIN_DIR, MAINTAIN_RECORD, TURN_FLAG, Json,
-                                                                         is_0_9, raftctl)
+                                                                         raftctl)
 
 DOCUMENTATION = """
 module: turn
@@ -45,10 +45,9 @@ def attempt(module: Any, command: List[str]) -> Tuple[int, str, Set[Optional[int
 
 
 def overrides(module: Any, node: Json) -> List[str]:
-    """Two voters cannot keep their quorum, but can still test each other. A single voter has no standby to wait for,
-    and the raftctl of 0.9.0 has only --force."""
+    """Two voters cannot keep their quorum, but can still test each other. A single voter has no standby to wait for."""
     voters = sum(member["role"] == "voter" for member in node.get("members", []))
-    if voters == 2 and not module.params["force"] and not is_0_9(module):
+    if voters == 2 and not module.params["force"]:
         return ["--few-voters"]
     return ["--force"] if voters < 3 or module.params["force"] else []
 

@@ -10,7 +10,7 @@ import tempfile
 from typing import Any, Iterator, List
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.raftd.cluster.plugins.module_utils.host import Json, is_0_9
+from ansible_collections.raftd.cluster.plugins.module_utils.host import Json
 
 DOCUMENTATION = """
 module: validate
@@ -30,10 +30,10 @@ options:
 UNPACK = {"deb": 'dpkg-deb -x "$1" .', "archive": 'tar -xzf "$1"',
           "rpm": 'rpm2archive - <"$1" | tar -xz || rpm2cpio "$1" | cpio -id'}
 CHECK = {"name": {"required": True}, "command": {"required": True}, "file": {"no_log": True},
-         "is_exec": {"type": "bool", "default": False}, "is_privileged": {"type": "bool", "default": True}}
+         "is_privileged": {"type": "bool", "default": True}}
 OVERRIDES = {"RAFTCTL_UNSUPERVISED=yes": "unsupervised: true", "RAFTCTL_BARRIER=none": "barrier: none"}
 BEFORE_UPGRADE = (" Apply the corrected inventory with --tags raftd_services, and then run the role again. Until the "
-                  "upgrade, use only settings that the installed release knows, such as open in place of allow.")
+                  "upgrade, use only settings that the installed release knows.")
 CLONE_NEWNS = 0x20000
 
 
@@ -71,8 +71,7 @@ def become_unprivileged() -> None:
 
 
 def refusals_of_checks(module: Any, checks: List[Json]) -> Iterator[str]:
-    """The `exec` of 0.9.0 has no --dry-run, but it refuses no program either."""
-    for check in (each for each in checks if not (each["is_exec"] and is_0_9(module))):
+    for check in checks:
         with tempfile.NamedTemporaryFile("w", encoding="utf-8", dir=module.tmpdir) as file:
             file.write(check["file"] or "")
             file.flush()

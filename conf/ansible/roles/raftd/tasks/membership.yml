@@ -26,7 +26,7 @@
         {{ 'echo would run:' if ansible_check_mode else '' }} raftctl promote {{ change.id }}
         {% else %}
         raftctl {{ change.command }} {{ change.id }} {{ '--dry-run' if ansible_check_mode else '' }} {{
-          '--stop-services' if raftd_stop_services | bool and not raftd_is_0_9 else '' }}
+          '--stop-services' if raftd_stop_services | bool else '' }}
         {% endif %}
         {% endfor %}
       when: raftd_changes | rejectattr('is_deferred') | list | length > 0

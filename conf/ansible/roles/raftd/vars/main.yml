@@ -20,7 +20,6 @@ raftd_missed: >-
   {{ dict(groups[raftd_group] | zip(groups[raftd_group] | map('extract', hostvars, 'raftd_is_done') | map('default', false)))
      | dict2items | rejectattr('value') | map(attribute='key') | list }}
 raftd_is_member: "{{ (raftd_host.status or {}).role | default(false, true) is string }}"
-raftd_is_0_9: "{{ raftd_host.installed == '0.9.0' }}"
 raftd_ids: "{{ raftd_hosts.values() | map(attribute='status') | select | map(attribute='node.id') | list }}"
 raftd_services_here: >-
   {{ raftd_host.services | selectattr('kind', 'eq', 'application') | selectattr('name', 'in', raftd_plan.applications) | list +
