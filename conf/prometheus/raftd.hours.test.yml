@@ -118,61 +118,41 @@ tests:
         alertname: RaftdLockPaused
         exp_alerts: []
 
-  - name: certificates and CAs for one day are renewed after 16 hours, and then no more; old runs 0.9.0
+  - name: certificates and CAs for one day are renewed after 16 hours, and then no more
     interval: 5m
     input_series:
-      - series: 'raftd_tls_certificate_start_timestamp_seconds{job="raftd",instance="new"}'
+      - series: 'raftd_tls_certificate_start_timestamp_seconds{job="raftd",instance="a"}'
         values: '0x191 57600x300'
-      - series: 'raftd_tls_certificate_expiry_timestamp_seconds{job="raftd",instance="new"}'
+      - series: 'raftd_tls_certificate_expiry_timestamp_seconds{job="raftd",instance="a"}'
         values: '86400x191 144000x300'
-      - series: 'raftd_tls_certificate_expiry_timestamp_seconds{job="raftd",instance="old"}'
-        values: '86400x191 144000x300'
-      - series: 'raftd_tls_ca_start_timestamp_seconds{job="raftd",instance="new"}'
+      - series: 'raftd_tls_ca_start_timestamp_seconds{job="raftd",instance="a"}'
         values: '0x191 57600x300'
-      - series: 'raftd_tls_ca_expiry_timestamp_seconds{job="raftd",instance="new"}'
-        values: '86400x191 144000x300'
-      - series: 'raftd_tls_ca_expiry_timestamp_seconds{job="raftd",instance="old"}'
+      - series: 'raftd_tls_ca_expiry_timestamp_seconds{job="raftd",instance="a"}'
         values: '86400x191 144000x300'
     alert_rule_test:
       - eval_time: 15h
         alertname: RaftdCertificateExpires
-        exp_alerts:
-          - exp_labels: {severity: warning, job: raftd, instance: old}
-            exp_annotations:
-              summary: "The certificate of raftd on old expires in 9h 0m 0s"
-              description: "When it has expired, the members refuse this node. Renew it with raftctl invite NAME --renew and raftctl join. If you make certificates yourself, replace [tls] cert and key, and run raftctl reload."
+        exp_alerts: []
       - eval_time: 34h
         alertname: RaftdCertificateExpires
         exp_alerts: []
       - eval_time: 35h
         alertname: RaftdCertificateExpires
         exp_alerts:
-          - exp_labels: {severity: warning, job: raftd, instance: new}
+          - exp_labels: {severity: warning, job: raftd, instance: a}
             exp_annotations:
-              summary: "The certificate of raftd on new expires in 5h 0m 0s"
-              description: "When it has expired, the members refuse this node. Renew it with raftctl invite NAME --renew and raftctl join. If you make certificates yourself, replace [tls] cert and key, and run raftctl reload."
-          - exp_labels: {severity: warning, job: raftd, instance: old}
-            exp_annotations:
-              summary: "The certificate of raftd on old expires in 5h 0m 0s"
+              summary: "The certificate of raftd on a expires in 5h 0m 0s"
               description: "When it has expired, the members refuse this node. Renew it with raftctl invite NAME --renew and raftctl join. If you make certificates yourself, replace [tls] cert and key, and run raftctl reload."
       - eval_time: 15h
         alertname: RaftdAuthorityExpires
-        exp_alerts:
-          - exp_labels: {severity: warning, job: raftd, instance: old}
-            exp_annotations:
-              summary: "A CA that raftd on old trusts expires in 9h 0m 0s"
-              description: "tls.md in raftd's documentation explains how to replace the CA while the cluster works. If the CA is no longer used, remove it from [tls] ca."
+        exp_alerts: []
       - eval_time: 34h
         alertname: RaftdAuthorityExpires
         exp_alerts: []
       - eval_time: 35h
         alertname: RaftdAuthorityExpires
         exp_alerts:
-          - exp_labels: {severity: warning, job: raftd, instance: new}
+          - exp_labels: {severity: warning, job: raftd, instance: a}
             exp_annotations:
-              summary: "A CA that raftd on new trusts expires in 5h 0m 0s"
-              description: "tls.md in raftd's documentation explains how to replace the CA while the cluster works. If the CA is no longer used, remove it from [tls] ca."
-          - exp_labels: {severity: warning, job: raftd, instance: old}
-            exp_annotations:
-              summary: "A CA that raftd on old trusts expires in 5h 0m 0s"
+              summary: "A CA that raftd on a trusts expires in 5h 0m 0s"
               description: "tls.md in raftd's documentation explains how to replace the CA while the cluster works. If the CA is no longer used, remove it from [tls] ca."

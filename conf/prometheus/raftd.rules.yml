@@ -317,15 +317,12 @@ groups:
           description: "There were more watchers than [http] max_watchers allows, or one connection sent more than it may."
 
       # These two alerts wait for the last quarter of the lifetime, because an agent renews a short-lived
-      # certificate before that. raftd 0.9.0 does not export the start, so once Prometheus has seen a renewal
-      # there, the longest time that was recently left counts as the lifetime.
+      # certificate before that.
       - alert: RaftdCertificateExpires
         expr: >-
           raftd_tls_certificate_expiry_timestamp_seconds{job="raftd"} - time() < 14 * 86400
           unless 4 * (raftd_tls_certificate_expiry_timestamp_seconds{job="raftd"} - time()) >= (
-            raftd_tls_certificate_expiry_timestamp_seconds{job="raftd"} - raftd_tls_certificate_start_timestamp_seconds{job="raftd"}
-            or (max_over_time((raftd_tls_certificate_expiry_timestamp_seconds{job="raftd"} - time())[14d:10m])
-              and changes(raftd_tls_certificate_expiry_timestamp_seconds{job="raftd"}[14d:10m]) > 0))
+            raftd_tls_certificate_expiry_timestamp_seconds{job="raftd"} - raftd_tls_certificate_start_timestamp_seconds{job="raftd"})
         labels:
           severity: warning
         annotations:
@@ -336,9 +333,7 @@ groups:
         expr: >-
           raftd_tls_ca_expiry_timestamp_seconds{job="raftd"} - time() < 30 * 86400
           unless 4 * (raftd_tls_ca_expiry_timestamp_seconds{job="raftd"} - time()) >= (
-            raftd_tls_ca_expiry_timestamp_seconds{job="raftd"} - raftd_tls_ca_start_timestamp_seconds{job="raftd"}
-            or (max_over_time((raftd_tls_ca_expiry_timestamp_seconds{job="raftd"} - time())[30d:10m])
-              and changes(raftd_tls_ca_expiry_timestamp_seconds{job="raftd"}[30d:10m]) > 0))
+            raftd_tls_ca_expiry_timestamp_seconds{job="raftd"} - raftd_tls_ca_start_timestamp_seconds{job="raftd"})
         labels:
           severity: warning
         annotations:
