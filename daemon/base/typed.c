@@ -18,8 +18,7 @@ struct quotes {
 };
 
 /* The scanner recognizes curly quotes and no-break spaces so that typed_check_lookalikes() can
- * refuse them exactly where they act as syntax. typed_values_equal() needs them too, because a
- * member of 0.9.0 may send them around the cluster's name. */
+ * refuse them exactly where they act as syntax. */
 static const struct quotes quotes_table[] = {
     {"\"", "\""},
     {"'", "'"},

@@ -6,7 +6,6 @@ import re
 from harness import ROOT
 
 PAGES = [ROOT / "README.md", *(x for x in ROOT.glob("docs/*.md") if x.name not in ("README.md", "rules.md"))]
-EARLIER_PATHS = {"share/doc/raftd/examples/patroni-first.py", "share/doc/raftd/examples/lavinmq-first.sh"}  # of 0.9.0
 INSTALLED = r"/usr(?:/local)?/(share/(?:doc/)?raftd(?:/[\w./@-]*\w)?)"
 IN_CONF = r"(?<![\w./])conf/([\w./@-]*\w)"
 
@@ -16,7 +15,7 @@ def named_paths(prefix: pathlib.Path) -> set[str]:
     man_pages = [gzip.decompress(x.read_bytes()) if x.suffix == ".gz" else x.read_bytes()
                  for x in prefix.glob("share/man/man*/raft*")]
     text = b"\n".join([*(page.read_bytes() for page in PAGES), *man_pages]).decode()
-    paths = EARLIER_PATHS | {*re.findall(INSTALLED, text)}
+    paths = {*re.findall(INSTALLED, text)}
     for name in re.findall(IN_CONF, text):
         paths |= {f"share/doc/raftd/{file.relative_to(ROOT / 'conf')}"
                   for file in (ROOT / "conf" / name, *(ROOT / "conf" / name).rglob("*"))

@@ -199,7 +199,7 @@ static void find_differing_settings(const struct scan_context *l)
 }
 
 /* Returns true if the dates in a member's hello show that its certificate needs no renewal yet. Its
- * finding may be older than these dates, or come from 0.9.0, which always warns 14 days ahead. */
+ * finding may be older than these dates. */
 static bool has_fresh_certificate(const struct scan_context *l, raft_id id)
 {
     const struct peer_tls tls = node_member_tls(l->node, id);

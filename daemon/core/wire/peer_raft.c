@@ -159,7 +159,6 @@ void peer_raft_encode(const struct raft_msg *msg, struct buf *out)
     COPY_FIELDS(RAFT_FIELDS, &m, msg);
     m.handover_reason = msg->handover_reason;
     m.subject = msg->reason_app_hash;
-    m.early = true; /* a member of 0.9.0 takes part in an early election only with this flag */
     if (msg->entries_count > 0) {
         payload = fill_entry_metadata(msg, &m, &memory);
     }

@@ -31,10 +31,6 @@ struct health health_from_status(const json_t *status, struct buf *line)
     for (enum health_status s = HEALTH_HEALTHY; s < HEALTH_STATUS_COUNT; s++) {
         h.status = answer_text_equals(reported, "status", health_status_name(s)) ? s : h.status;
     }
-    if (h.status < HEALTH_DEGRADED && problems_count_critical(status)) { /* from raftd 0.9.0 */
-        h.status = HEALTH_DEGRADED;
-        buf_put_str(line, "degraded: a problem is critical; otherwise ");
-    }
     buf_put_str(line, summary ? summary : health_status_name(h.status));
     return h;
 }

@@ -13,8 +13,4 @@ run_fn holders_watch;
  * keeps the lock only because no other host is better. Returns the error code. */
 int holder_fail_check_failing(const json_t *holder, struct ctl_error *e);
 
-/* Prints a note if a write without --force has removed the holder of a lock. Only raftd 0.9.0
- * allows that. */
-void warn_if_holder_removed(struct ctl *ctl, const struct invocation *inv, const json_t *answer);
-
 #endif

@@ -175,7 +175,7 @@ static void drop_rows_ended_before(json_t *rows, const char *time, uint64_t begi
 }
 
 /* Sends the request of `history`, and removes the events before --since from the answer. raftctl
- * does that itself, so that the option also works with an older raftd. */
+ * does that itself, because the request has no field for that time. */
 int timeline_fetch(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
                    struct ctl_error *e)
 {

@@ -97,7 +97,7 @@ run_raftd_config_check(const struct drain *d, const struct launch_spec *launch, 
 
 /* Returns the index of raftctl's subcommand among the arguments if it is `lock` or `exec`, and
  * otherwise 0. */
-static size_t find_subcommand_index(const struct launch_spec *launch, bool *is_exec)
+static size_t find_subcommand_index(const struct launch_spec *launch)
 {
     for (size_t i = 1; i < json_array_size(launch->arguments); i++) {
         const char *word = json_string_value(json_array_get(launch->arguments, i)),
@@ -106,33 +106,19 @@ static size_t find_subcommand_index(const struct launch_spec *launch, bool *is_e
                               strcmp(before, "--timeout") == 0;
 
         if (word[0] != '-' && !is_value) {
-            *is_exec = strcmp(word, "exec") == 0;
-            return *is_exec || strcmp(word, "lock") == 0 ? i : 0;
+            return strcmp(word, "exec") == 0 || strcmp(word, "lock") == 0 ? i : 0;
         }
     }
     return 0;
 }
 
-/* Returns true if the installed raftctl is 0.9.0, whose `exec` has no --dry-run. That version
- * refuses no program either. */
-static bool lacks_exec_dry_run(const struct drain *d, const struct launch_spec *launch)
-{
-    struct buf output = BUF_INIT;
-
-    (void)run_with_options(d, launch, 0, (const char *[]){"--version", NULL}, &output);
-    const bool is_old = strcmp(buf_str(&output), "raftctl 0.9.0\n") == 0;
-    buf_done(&output);
-    return is_old;
-}
-
 static enum start_check_result
 run_raftctl_dry_run(const struct drain *d, const struct launch_spec *launch, struct buf *message)
 {
-    bool is_exec = false;
-    const size_t place = find_subcommand_index(launch, &is_exec);
+    const size_t place = find_subcommand_index(launch);
     struct buf output = BUF_INIT;
 
-    if (!place || (is_exec && lacks_exec_dry_run(d, launch))) {
+    if (!place) {
         return START_ACCEPTED;
     }
     const struct runner r =

@@ -331,7 +331,7 @@ def test_the_reason_of_a_standby_has_a_public_form(node, start, option, public):
 
 
 def test_a_reason_without_a_public_form_is_private(node):
-    """0.9.0 sends none."""
+    """`public_why` is optional in the protocol."""
     as_contestant(node, "note-lock", "m", node.ok("add-lease", "--ttl", "10m")["lease"], note_flags=SERVICE,
                   value=OUTPUT)
     wait_until(lambda: OUTPUT in node.run("--json", "locks", text=True).stdout, 30, "root sees the reason")

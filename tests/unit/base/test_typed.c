@@ -284,7 +284,7 @@ static void the_same_value(void **state)
         {"prod", "prod  # main"},
         {"prod #2", "\"prod #2\""},
         {"\"prod", "\"prod"},
-        {"prod", CURLY("prod") NBSP}, /* as a member of 0.9.0 may send it */
+        {"prod", CURLY("prod") NBSP}, /* an environment variable is read literally */
     };
     static const char *const other[][2] = {
         {"prod", "prod2"},      {"prod", "Prod"},   {"prod", ""},

@@ -1,9 +1,8 @@
 /* The file has the size of the body, the body, and a checksum that includes format and cluster. The
  * body has the revision, and then each record with its changes.
  *
- * A second frame of the same form follows if holders have reported failures. 0.9.0 ignores it. For
- * each failure it has: u16 the number of the record, u8 the number of later changes, u16 size, the
- * facts. */
+ * A second frame of the same form follows if holders have reported failures. For each failure it
+ * has: u16 the number of the record, u8 the number of later changes, u16 size, the facts. */
 #include "core/node/locks/lock_history_file.h"
 
 #include <string.h>

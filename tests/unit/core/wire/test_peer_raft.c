@@ -139,11 +139,11 @@ static void test_golden_append(void **arg)
     memset(&m.raft.cluster, 0xcc, sizeof m.raft.cluster);
     peer_encode(&m, &b);
     (void)sample_unsummed(&b);
-    assert_bytes(&b, "55000000 01 00 4e00"
-                     "124c"
+    assert_bytes(&b, "52000000 01 00 4b00"
+                     "1249"
                      "0805 1210 cccccccccccccccccccccccccccccccc 1801 2002"
                      "2807 30ac02 38e807 4002 4828 5006 59 efcdab8967452301 6027"
-                     "820103 020001 8a0103 060707 920103 030103 9a0103 010101 b80101"
+                     "820103 020001 8a0103 060707 920103 030103 9a0103 010101"
                      "6162 63");
     blob_unref(entries[0].data);
     blob_unref(entries[2].data);
@@ -170,8 +170,8 @@ static void test_golden_append_reply(void **arg)
     (void)arg;
     peer_encode(&m, &b);
     (void)sample_unsummed(&b);
-    assert_bytes(&b, "23000000 01 00 1f00"
-                     "121d 0806 1802 2001 2807 30ac02 38e807 4001 4828 5005 6821 7001 7801 b80101");
+    assert_bytes(&b, "20000000 01 00 1c00"
+                     "121a 0806 1802 2001 2807 30ac02 38e807 4001 4828 5005 6821 7001 7801");
     buf_done(&b);
 }
 
@@ -188,8 +188,8 @@ static void test_golden_timeout_now(void **arg)
                                   .hold_ms = 800}};
 
     (void)arg;
-    assert_golden(&m, "1c000000 01 00 1800"
-                      "1216 0809 1801 2002 2807 30ac02 4828 5007 a001a006 b80101");
+    assert_golden(&m, "19000000 01 00 1500"
+                      "1213 0809 1801 2002 2807 30ac02 4828 5007 a001a006");
     m.raft = (struct raft_msg){.type = RAFT_MSG_TIMEOUT_NOW_REPLY,
                                .from = 2,
                                .to = 1,
@@ -199,8 +199,8 @@ static void test_golden_timeout_now(void **arg)
                                .log_term = 7,
                                .hint = RAFT_DECLINE_SHORT_LOG,
                                .reject = true};
-    assert_golden(&m, "1c000000 01 00 1800"
-                      "1216 080a 1802 2001 2807 30ac02 4827 5007 6802 7001 b80101");
+    assert_golden(&m, "19000000 01 00 1500"
+                      "1213 080a 1802 2001 2807 30ac02 4827 5007 6802 7001");
 }
 
 static void test_golden_claims_left(void **arg)
@@ -214,8 +214,8 @@ static void test_golden_claims_left(void **arg)
                                   .hold_ms = 20}};
 
     (void)arg;
-    assert_golden(&m, "17000000 01 00 1300"
-                      "1211 080d 1801 2002 2807 30ac02 a00114 b80101");
+    assert_golden(&m, "14000000 01 00 1000"
+                      "120e 080d 1801 2002 2807 30ac02 a00114");
 }
 
 /* A newer raftd may refuse for an unknown reason. */
