@@ -20,13 +20,15 @@ static uint64_t condition_key(const char *condition, raft_id member)
     return hash64(member, condition, strlen(condition));
 }
 
-/* Returns the member that is in maintenance, or 0. A follower learns that the permit was returned
- * before it learns that the member is undrained, so a maintenance lasts until the leader's report
- * is newer than its end. */
+/* Returns the member that is in maintenance, or 0. A maintenance that has failed explains nothing.
+ * A follower learns that the permit was returned before it learns that the member is undrained, so
+ * a maintenance lasts until the leader's report is newer than its end. */
 static raft_id track_member_in_maintenance(const struct scan_context *l)
 {
     struct scan_planned_work *planned = &l->scan->planned_work;
-    const raft_id permitted = node_maintenance_member(l->node, &(struct permit){0});
+    struct permit permit = {};
+    const raft_id holder = node_maintenance_member(l->node, &permit);
+    const raft_id permitted = permit.has_failed ? 0 : holder;
 
     if (permitted) {
         planned->member_in_maintenance = permitted;

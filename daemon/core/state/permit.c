@@ -5,8 +5,8 @@
 
 void permit_encode(const struct permit *p, struct buf *out)
 {
-    buf_printf(out, "member=%" PRIu32 " store=%s since_ms=%" PRIu64, p->member, p->store_id,
-               p->granted_at_ms);
+    buf_printf(out, "member=%" PRIu32 " store=%s since_ms=%" PRIu64 "%s", p->member, p->store_id,
+               p->granted_at_ms, p->has_failed ? " failed" : "");
 }
 
 static bool consume_literal(struct cursor *c, const char *text)
@@ -52,7 +52,8 @@ bool permit_decode(const void *value, size_t size, struct permit *out)
                           parse_decimal(&c, UINT64_C(1) << 52U, &out->granted_at_ms);
 
     out->member = (uint32_t)member;
-    return is_whole && (c.left == 0 || consume_literal(&c, " "));
+    out->has_failed = consume_literal(&c, " failed");
+    return is_whole && (out->has_failed || c.left == 0 || consume_literal(&c, " "));
 }
 
 bool permit_find(const struct state *s, struct permit *out)

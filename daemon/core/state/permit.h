@@ -17,6 +17,7 @@ struct permit {
     uint32_t member;
     char store_id[UUID_TEXT_SIZE]; /* distinguishes the member from another with the same id */
     uint64_t granted_at_ms;        /* by the wall clock of its host */
+    bool has_failed;               /* `maintain` has failed, and the member waits for an operator */
 };
 
 void permit_encode(const struct permit *p, struct buf *out);

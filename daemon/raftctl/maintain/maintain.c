@@ -90,7 +90,7 @@ static bool take_permit(struct maintain_state *r)
     r->observed.applications = (struct application_moves){0};
     r->observed.probe_index = 0;
     r->observed.drain.notice_deadline = ctl_deadline_in(DRAIN_NOTICE_MS);
-    const int code = permit_write(r->ctl, &r->observed.view, &index, &e);
+    const int code = permit_write(r->ctl, &r->observed.view, false, &index, &e);
     if (code == -RD_ENO_SPACE) {
         (void)ctl_fail(&e, code, "cannot write the permit: %s", e.message);
     }
@@ -118,8 +118,8 @@ static bool confirm_quorum(struct maintain_state *r)
     r->observed.quorum_deadline = 0;
     return handle_result(r, observation_await_handover(&r->observed, &e), &e) &&
            handle_result(r, record_client_counts(r, &e), &e) &&
-           handle_result(r, permit_write(r->ctl, &r->observed.view, &r->observed.probe_index, &e),
-                         &e);
+           handle_result(
+               r, permit_write(r->ctl, &r->observed.view, false, &r->observed.probe_index, &e), &e);
 }
 
 /* Sends `drain` or `send_undrain`. A full disk only warns, as the flag works without its file. */
@@ -438,6 +438,16 @@ static void describe_obstacle(struct maintain_state *r)
     }
 }
 
+/* Notes a failure in the permit, so that the members no longer hold back their warnings. If raftd is
+ * down, the cluster is degraded anyway, and --clean-up tries again when raftd starts. */
+static void publish_failure(struct maintain_state *r)
+{
+    if (maintenance_has_failed_with_permit(&r->m, &r->facts)) {
+        r->ctl->wait_deadline = 0;
+        (void)permit_write(r->ctl, &r->observed.view, true, &(uint64_t){}, &(struct ctl_error){});
+    }
+}
+
 /* Runs the maintenance, and returns its exit status. Waits of one poll are not reported. */
 static int run_state_machine(struct maintain_state *r)
 {
@@ -448,6 +458,7 @@ static int run_state_machine(struct maintain_state *r)
         describe_obstacle(r);
         const struct action_handler *act = &acts[maintenance_next_action(&r->m, &r->facts)];
         if (act->end_command) {
+            publish_failure(r);
             return act->end_command(r);
         }
         if (r->m.phase == MAINTENANCE_RESCUING && before.phase != r->m.phase) {
@@ -544,6 +555,7 @@ static int lock_record_and_run(struct maintain_state *r)
     }
     if (is_boot && !must_finish_at_boot(r)) {
         drop_stale_record(r);
+        publish_failure(r);
         return 0;
     }
     const int lock = record_lock(r->e);

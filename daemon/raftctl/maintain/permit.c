@@ -65,9 +65,11 @@ void permit_view_done(struct permit_view *v)
     *v = (struct permit_view){0};
 }
 
-int permit_write(struct ctl *ctl, const struct permit_view *v, uint64_t *index, struct ctl_error *e)
+int permit_write(struct ctl *ctl, const struct permit_view *v, bool has_failed, uint64_t *index,
+                 struct ctl_error *e)
 {
     struct permit p = {.member = v->cluster.self_id,
+                       .has_failed = has_failed,
                        .granted_at_ms = v->ownership == MAINTENANCE_OWN ? v->permit.granted_at_ms
                                                                         : mono_wall_ms()};
     struct admin_request req = {.has_if_revision = true, .if_revision = v->revision};

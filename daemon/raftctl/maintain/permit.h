@@ -25,7 +25,7 @@ void permit_view_done(struct permit_view *v);
 
 /* These two write the permit for this member, or delete it. They fail with `conflict` if the key
  * has changed since it was read. `index` receives the log index of the write. */
-int permit_write(struct ctl *ctl, const struct permit_view *v, uint64_t *index,
+int permit_write(struct ctl *ctl, const struct permit_view *v, bool has_failed, uint64_t *index,
                  struct ctl_error *e);
 int permit_delete(struct ctl *ctl, const struct permit_view *v, struct ctl_error *e);
 

@@ -82,6 +82,27 @@ def test_a_maintenance_is_one_line_and_no_warning(make_cluster, start, tmp_path)
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("stops_raftd", [False, True])
+def test_a_failed_maintenance_is_a_warning(make_cluster, stops_raftd):
+    cluster = make_cluster(3, options=CALM).formed()
+    leader = cluster.leader()
+    host = cluster.others(leader)[0]
+    done = host.dir / "done"
+    command = maintain(host, "--", "sh", "-c", f"echo works; {until_file(done)}; exit 3").says("works\n")
+    if stops_raftd:
+        host.stop()
+    done.touch()
+    command.ends(3)
+    if stops_raftd:
+        host.start()
+        maintain(host, "--clean-up").ends()  # as systemd does at each start of raftd
+    await_problem(leader, "member_drained", f"n{host.id}")
+    assert leader.status()["maintenance"]["member"] == host.id
+    maintain(host, "--", "true").ends()
+    healthy(cluster)
+
+
+@pytest.mark.slow
 def test_a_maintenance_hides_no_older_warning_and_no_other_member(make_cluster):
     cluster = make_cluster(5).formed()
     leader = cluster.leader()

@@ -106,6 +106,17 @@ bool maintenance_has_ended(const struct maintenance_facts *f)
     return f->is_up_to_date && f->permit != MAINTENANCE_OWN && !f->is_drained;
 }
 
+bool maintenance_has_failed_with_permit(const struct maintenance *m,
+                                        const struct maintenance_facts *f)
+{
+    const bool has_given_up =
+        m->last_action >= MAINTENANCE_REFUSE && m->last_action <= MAINTENANCE_FAIL_LOST;
+    const bool has_failed_work =
+        m->survives_boot && (!m->is_manual || m->last_action == MAINTENANCE_FAIL_COMMAND);
+
+    return f->is_up_to_date && f->permit == MAINTENANCE_OWN && (has_given_up || has_failed_work);
+}
+
 static enum maintenance_action undo_drain_and_permit(struct maintenance *m,
                                                      const struct maintenance_facts *f)
 {

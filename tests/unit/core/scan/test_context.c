@@ -84,6 +84,31 @@ static void a_member_that_does_not_return_from_its_maintenance_is_listed(void **
     assert_all_list(1, PROBLEM_MEMBER_SILENT, SEVERITY_WARNING);
 }
 
+/* The value is spelled out, because members of other releases read it. */
+static void a_failed_maintenance_explains_nothing_until_it_is_repeated(void **state)
+{
+    char store[UUID_TEXT_SIZE];
+    struct buf failed = BUF_INIT;
+
+    open_cluster(state);
+    give_permit(w.rig, 3, 3);
+    node_set_drained(w.rig->nodes[3], true);
+    run(MINUTE_MS);
+    assert_all_list(0, PROBLEM_MEMBER_DRAINED, SEVERITY_WARNING);
+    (void)uuid_text(&rig_member(w.rig, 1, 3)->store_id, store);
+    buf_printf(&failed, "member=3 store=%s since_ms=0 failed", store);
+    rig_write(w.rig, 1, w.rig->now, PERMIT_KEY, buf_str(&failed), 1000);
+    buf_done(&failed);
+    run(15000);
+    assert_all_list(1, PROBLEM_MEMBER_DRAINED, SEVERITY_WARNING);
+    assert_int_equal(node_maintenance_member(w.rig->nodes[1], &(struct permit){}), 3);
+    give_permit(w.rig, 3, 3);
+    run(1000);
+    rig_kill(w.rig, 3);
+    run(MINUTE_MS);
+    assert_all_list(0, PROBLEM_MEMBER_SILENT, SEVERITY_WARNING);
+}
+
 static void a_new_cluster_has_5_minutes_for_its_services(void **state)
 {
     open_cluster(state);
@@ -125,6 +150,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         rig_test(a_member_that_does_not_return_from_its_maintenance_is_listed),
+        rig_test(a_failed_maintenance_explains_nothing_until_it_is_repeated),
         rig_test(a_new_cluster_has_5_minutes_for_its_services),
         rig_test(a_consequence_that_lasts_becomes_a_problem_of_its_own),
     };
