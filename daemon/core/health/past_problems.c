@@ -268,6 +268,7 @@ static void record_problem_start(struct past_problems *h, const struct problem *
                                 .severity = present->severity,
                                 .is_minor = present->is_minor,
                                 .is_from_quorum_loss = present->is_from_quorum_loss,
+                                .is_start_unobserved = present->is_start_unobserved,
                                 .member = present->member,
                                 .began_at_ms = subtract_or_zero(scan->wall_ms, present->age_ms),
                                 .duration_ms = present->age_ms,
@@ -281,6 +282,7 @@ static void record_problem_start(struct past_problems *h, const struct problem *
     }
     if (old && (!old->has_ended || (item.began_at_ms <= until_ms + SLACK_MS &&
                                     until_ms <= scan->wall_ms + SLACK_MS))) {
+        item.is_start_unobserved = old->is_start_unobserved;
         item.began_at_ms = min_u64(item.began_at_ms, old->began_at_ms);
         item.duration_ms = max_u64(item.duration_ms, scan->wall_ms - item.began_at_ms);
         item.severity = old->severity == SEVERITY_CRITICAL ? old->severity : item.severity;
@@ -384,7 +386,7 @@ void past_problems_encode(const struct past_problems *h, struct buf *out)
         buf_put_u32(out, p->member);
         buf_put_u8(out, p->severity == SEVERITY_CRITICAL);
         buf_put_u8(out, p->is_minor);
-        buf_put_u8(out, p->is_end_unobserved || !p->has_ended);
+        buf_put_u8(out, (p->is_end_unobserved || !p->has_ended) | p->is_start_unobserved << 1);
         buf_put_u8(out, !p->has_ended);
         records_put_text(out, problem_table[p->code].code_name);
         records_put_text(out, p->subject);
@@ -412,7 +414,9 @@ static void decode_problem(struct past_problems *h, struct cursor *in)
     item.member = cursor_u32(in);
     item.severity = cursor_u8(in) ? SEVERITY_CRITICAL : SEVERITY_WARNING;
     item.is_minor = cursor_u8(in);
-    item.is_end_unobserved = cursor_u8(in);
+    const uint8_t unobserved = cursor_u8(in);
+    item.is_end_unobserved = unobserved & 1;
+    item.is_start_unobserved = unobserved & 2;
     item.was_ongoing_at_save = cursor_u8(in);
     records_read_text(in, code, sizeof code);
     records_read_text(in, words.subject, sizeof words.subject);

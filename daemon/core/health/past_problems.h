@@ -33,6 +33,7 @@ struct past_problem {
     uint64_t began_at_ms; /* wall clock */
     uint64_t duration_ms;
     bool has_ended;
+    bool is_start_unobserved;
     bool is_end_unobserved;   /* this node was stopped or cut off, so it may have lasted longer */
     bool was_ongoing_at_save; /* it still lasted when the previous process saved it */
     /* While the problem lasts: */

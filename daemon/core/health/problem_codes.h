@@ -54,6 +54,9 @@
     X(LOCK_DOWN, "lock_down", LOCK, CRITICAL, 10, 0, \
       "The service under a lock has no holder, or has not passed its check since a failure.", \
       PROBLEM_LOCK_REPAIR " If it was stopped for good, run raftctl forget {NAME}.") \
+    X(LOCK_UNCONFIRMED, "lock_unconfirmed", LOCK, WARNING, 10, PROBLEM_DEGRADES, \
+      "The holder of a lock has not been heard from since the cluster had no leader.", \
+      "Wait for its next renewal. If the holder has stopped, the lock moves when its TTL has passed.") \
     X(LOCK_STUCK, "lock_stuck", LOCK, CRITICAL, 0, 0, \
       "The holder of a lock cannot stop its work, so no other host starts.", \
       "End the process that raftctl locks names, or turn that host off.") \

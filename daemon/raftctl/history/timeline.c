@@ -52,7 +52,10 @@ static void put_problem(const json_t *answer, const json_t *problem, struct buf 
         buf_printf(out, "%s%s%s %s", answer_text_or_dash(problem, "code"), subject ? " of " : "",
                    subject ? subject : "", has_ended ? "lasted" : "has lasted");
     }
-    buf_printf(out, " for %s%s%s", answer_is_true(problem, "end_unseen") ? "at least " : "",
+    buf_printf(out, " for %s%s%s",
+               answer_is_true(problem, "start_unseen") || answer_is_true(problem, "end_unseen")
+                   ? "at least "
+                   : "",
                duration_field_text(problem, "length_ms").text, has_ended ? "" : " so far");
     if (answer_text_equals(problem, "consequence_of", "no_quorum")) {
         buf_put_str(out, ", because the cluster had no quorum");

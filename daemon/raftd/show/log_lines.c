@@ -117,7 +117,7 @@ static void log_handover_reason(const struct server *s, const struct node_out *o
         [HANDOVER_REASON_FAILED] =
             "the application has failed here: handing over to a voter that has it",
         [HANDOVER_REASON_MAJORITY] =
-            "this leader lost the majority, so its program was stopped: handing over",
+            "the leadership was not confirmed in time, so the program was stopped: handing over",
         [HANDOVER_REASON_DRAINED] = "this leader is drained: handing over to a voter that is not",
         [HANDOVER_REASON_DAMAGED] = "the files of this leader are damaged: handing over",
         [HANDOVER_REASON_PRIORITY] = "a voter has a higher priority: handing over to it"};

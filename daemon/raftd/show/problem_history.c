@@ -19,7 +19,9 @@ static void log_problem_start_or_end(void *server, const struct past_problem *pa
     (void)server;
     if (!present) {
         log_notice("raftd", "a problem has ended", code, subject,
-                   LOG_STR(past->is_end_unobserved ? "lasted_at_least" : "lasted", length.text));
+                   LOG_STR(past->is_start_unobserved || past->is_end_unobserved ? "lasted_at_least"
+                                                                                : "lasted",
+                           length.text));
         return;
     }
     log_write(present->severity == SEVERITY_CRITICAL ? LOG_ERROR : LOG_WARNING, "raftd",
@@ -59,6 +61,7 @@ static void put_problem(struct jw *j, const struct server *s, const struct past_
     jw_u64(j, "since_ms", p->began_at_ms);
     jw_u64_or_null(j, "until_ms", p->has_ended, p->began_at_ms + p->duration_ms);
     jw_u64(j, "length_ms", p->duration_ms);
+    jw_bool(j, "start_unseen", p->is_start_unobserved);
     jw_bool(j, "end_unseen", p->is_end_unobserved);
     jw_str_or_null(j, "consequence_of",
                    p->is_from_quorum_loss ? problem_table[PROBLEM_NO_QUORUM].code_name : NULL);

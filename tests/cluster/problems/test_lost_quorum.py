@@ -1,6 +1,7 @@
 """A lost quorum is one critical problem, and the services that it has stopped are its consequences."""
 import contextlib
 import re
+import signal
 
 import pytest
 from exec_jobs import Exec
@@ -8,6 +9,7 @@ from harness import wait_until
 from lock_jobs import holding
 from problems import await_end, await_problem, codes, listed, past, watched
 from restarted import Unit
+from views import healthy
 
 SLOW = {"raft.election_timeout": "2s", "raft.heartbeat_interval": "400ms", "raft.shutdown_transfer_timeout": "500ms"}
 
@@ -54,8 +56,43 @@ def test_the_views_name_the_loss_as_a_past_cause(make_cluster, start):
         end, = wait_until(lambda: survivor.ok("history", "--lock", "m")["changes"][1:], 60, "the holder has left")
     assert end["cause"] == "expired"
     assert end["reason"] == f"the lease expired on n{survivor.id}; this node had no quorum at that time"
-    wait_until(lambda: re.search(rf"Earlier interruption: \S+ ago on n{survivor.id}, which had no quorum at that time",
+    wait_until(lambda: re.search(rf"Earlier interruption: \S+ ago on n{survivor.id}, which could not confirm its",
                                  str(survivor.status()["applications"])), 30, "the status has the interruption")
+
+
+def test_a_frozen_leader_is_no_lost_quorum(make_cluster):
+    cluster = make_cluster(3, options=SLOW).formed()
+    leader = cluster.leader()
+    other = cluster.others(leader)[0]
+    with Exec(leader, "sleep", "1d", options=["--name", "app"]) as program:
+        program.running()
+        leader.pause()
+        wait_until(lambda: any(node.status()["is_leader"] for node in cluster.others(leader)), 30, "another one leads")
+        leader.resume()
+        wait_until(lambda: "Earlier interruption" in str(other.status()["applications"]), 30, "the status has it")
+    assert "quorum" not in other.status()["applications"][0]["summary"]
+    assert "quorum" not in other.run("history", "--all", text=True).stdout
+
+
+@pytest.mark.slow
+@pytest.mark.problem("lock_unconfirmed")
+def test_a_holder_that_died_with_all_members_has_one_outage_of_unknown_length(make_cluster):
+    cluster = make_cluster(3, options=SLOW).formed()
+    node = cluster.leader()
+    with contextlib.closing(Unit(node, "db", kind="lock", options=("--check", "true", "--ttl", "12s"))) as unit:
+        unit.runs()
+        wait_until(lambda: node.ok("locks")["locks"][0].get("record", {}).get("state") == "up", 30, "it is up")
+        cluster.kill()
+        unit.job.signal(signal.SIGKILL)
+        cluster.start()
+        await_problem(node, "lock_unconfirmed", "db", "warning")
+        assert node.status()["health"]["status"] == "degraded"
+        wait_until(lambda: [each for each in past(node, subject="db") if each["until_ms"]], 60, "the outage has ended")
+        healthy(cluster)
+        assert len(unit.starts()) == 2
+    outage, = past(node, "lock_down")
+    assert outage["start_unseen"] and not outage["end_unseen"] and not past(node, "lock_unconfirmed")
+    assert "db was down for at least " in node.run("history", "--all", text=True).stdout
 
 
 @pytest.mark.slow
@@ -80,7 +117,7 @@ def test_a_service_that_the_loss_has_stopped_is_its_consequence(make_cluster, tm
             wait_until(lambda: past(survivor, code), 10, "the history has the outage")
             ready.touch()
             await_end(survivor, code)
-            wait_until(lambda: not codes(survivor) and all(each["until_ms"] for each in past(survivor)), 40,
+            wait_until(lambda: not any(map(codes, cluster)) and all(each["until_ms"] for each in past(survivor)), 40,
                        "all problems have ended")
     assert not [each["summary"] for each in seen if each["severity"] == "critical" and each["code"] != "no_quorum"]
     assert [each["code"] for each in past(survivor, severity="critical")] == ["no_quorum"]

@@ -219,7 +219,7 @@ function drawPast({past_problems: all = [], now_ms: now} = overview) {
   const ended = all.filter(problem => problem.until_ms !== null);
   const outages = ended.filter(isCritical);
   const shown = isExpanded("past-more") ? [...ended] : (outages.length ? outages : ended).slice(-CHANGES_SHOWN);
-  const lasted = problem => (problem.end_unseen ? "at least " : "") + duration(problem.length_ms);
+  const lasted = problem => (problem.start_unseen || problem.end_unseen ? "at least " : "") + duration(problem.length_ms);
   $("past-list").hidden = !ended.length;
   table("past", shown.reverse(), problem => [problem.since_ms, problem.code, problem.subject].join(), problem => [
     [clock(problem.since_ms), "muted"],
@@ -282,7 +282,7 @@ function drawMembers({status: {members, leader, health, membership, problems = [
 
 // ---- Applications ----
 
-const LOSSES = {failed: "failed", stopped: "stopped", lost_majority: "was interrupted by a quorum loss"};
+const LOSSES = {failed: "failed", stopped: "stopped", lost_majority: "could not confirm its leadership"};
 
 // The cause has no output of a script here, because raftd does not serve that on this port.
 const hasFailed = record => record?.state === "down" || record?.critical;

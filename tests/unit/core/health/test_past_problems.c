@@ -295,6 +295,26 @@ static void a_problem_that_outlasts_a_restart_is_one(void **state)
     buf_done(&saved);
 }
 
+static void an_unobserved_start_is_kept_when_the_outage_becomes_critical_and_is_saved(void **)
+{
+    struct buf saved = BUF_INIT;
+    struct problem *p = list(PROBLEM_LOCK_DOWN, "db", 3000);
+
+    p->severity = SEVERITY_WARNING;
+    p->is_start_unobserved = true;
+    look();
+    pass(7000);
+    clear();
+    list(PROBLEM_LOCK_DOWN, "db", 10000);
+    look();
+    clear();
+    past_problems_encode(&w.h, &saved);
+    restart(&saved, saved.size);
+    assert_true(w.h.count == 1 && w.h.items[0].severity == SEVERITY_CRITICAL);
+    assert_true(w.h.items[0].is_start_unobserved && !w.h.items[0].is_end_unobserved);
+    buf_done(&saved);
+}
+
 static void a_clock_that_jumps_changes_no_length(void **state)
 {
     (void)state;
@@ -415,6 +435,7 @@ int main(void)
         TEST(the_largest_history_fits_its_file),
         TEST(a_power_cut_keeps_most_of_the_length),
         TEST(a_problem_that_outlasts_a_restart_is_one),
+        TEST(an_unobserved_start_is_kept_when_the_outage_becomes_critical_and_is_saved),
         TEST(a_clock_that_jumps_changes_no_length),
         TEST(a_pause_of_this_node_is_no_problem_of_another),
         TEST(a_warning_that_becomes_critical_is_logged_again),

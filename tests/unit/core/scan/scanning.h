@@ -12,6 +12,7 @@ enum { NODES = 3, TTL_S = 10, START_MS = 60000, STEP_MS = 100 };
 static struct {
     struct rig *rig;
     struct problem_scan surveys[NODES + 1];
+    struct scan_result seen;     /* at the last look of any member */
     bool is_critical[NODES + 1]; /* the service "a", at the last look */
     bool is_listed[NODES + 1];   /* the same, with any severity */
     bool is_unled[NODES + 1];    /* the lack of a leader is critical */
@@ -28,7 +29,6 @@ static struct {
 static inline void look(raft_id id)
 {
     static struct lock_scan locks;
-    static struct scan_result seen;
     const struct scan_input in = {.now = w.rig->now,
                                   .wall_ms = rig_wall_ms(w.rig),
                                   .configured_locks = &w.listed,
@@ -38,10 +38,10 @@ static inline void look(raft_id id)
     struct buf line = BUF_INIT;
 
     lock_scan_all(w.rig->nodes[id], in.now, in.wall_ms, &locks);
-    problem_scan_run(&w.surveys[id], w.rig->nodes[id], &in, &seen, &line);
+    problem_scan_run(&w.surveys[id], w.rig->nodes[id], &in, &w.seen, &line);
     buf_done(&line);
     w.is_critical[id] = w.is_listed[id] = w.is_unled[id] = w.lacks_standby[id] = false;
-    PROBLEM_EACH (p, &seen.problems) {
+    PROBLEM_EACH (p, &w.seen.problems) {
         w.is_critical[id] |= p->severity == SEVERITY_CRITICAL && strcmp(p->subject, "a") == 0;
         w.is_listed[id] |= strcmp(p->subject, "a") == 0;
         w.is_unled[id] |= p->severity == SEVERITY_CRITICAL && !p->subject[0];

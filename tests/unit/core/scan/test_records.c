@@ -225,6 +225,69 @@ static void a_stop_on_all_hosts_is_no_failure_of_the_standby(void **state)
     assert_int_equal(status_on(1, SERVICE_LOCK)->failures, 0);
 }
 
+/* Returns when node 1 has a leader again, which is too soon for a problem about the quorum. */
+static void restart_all_under_a_holder(void **state, uint64_t ttl_s)
+{
+    struct lock_queue_entry entry;
+
+    open_cluster(state);
+    lock_queue_init(&entry, "a", 1, w.renewed = 1);
+    entry.member = 1;
+    apply(lock_queue_enter_txn(&entry, nullptr, 0, ttl_s));
+    w.listed = (struct application_list){.is_configured = true, .count = 1, .names = {"a"}};
+    run(15000);
+    w.renewed = 0;
+    for (raft_id id = 1; id <= NODES; id++) {
+        rig_kill(w.rig, id);
+    }
+    rig_run(w.rig, 25000);
+    for (raft_id id = 1; id <= NODES; id++) {
+        restart(id);
+    }
+    do {
+        run(STEP_MS);
+        look(1);
+    } while (w.seen.problems.lacks_leader_report);
+}
+
+/* Returns the only problem of node 1, and checks that it degrades the cluster. */
+static const struct problem *degrading_problem(void)
+{
+    look(1);
+    assert_int_equal(w.seen.health.status, HEALTH_DEGRADED);
+    assert_int_equal(w.seen.problems.count, 1);
+    return w.seen.problems.items;
+}
+
+/* With this TTL, the known part of the outage is shorter than the delay of `lock_down`. */
+static void a_holder_that_died_with_all_members_is_never_healthy(void **state)
+{
+    restart_all_under_a_holder(state, 4);
+    while (degrading_problem()->code == PROBLEM_LOCK_UNCONFIRMED) {
+        run(STEP_MS);
+    }
+    for (mono_ms passed = 0; passed < 12000; passed += STEP_MS) {
+        const struct problem *p = degrading_problem();
+
+        assert_true(p->code == PROBLEM_LOCK_DOWN && p->is_past_delay && p->is_start_unobserved);
+        run(STEP_MS);
+    }
+    assert_true(w.is_critical[1]);
+}
+
+/* A problem that is not past its delay does not get into the history. */
+static void a_holder_that_survives_all_members_had_no_outage(void **state)
+{
+    restart_all_under_a_holder(state, LONG_TTL_S);
+    run(15000);
+    assert_int_equal(degrading_problem()->code, PROBLEM_LOCK_UNCONFIRMED);
+    assert_false(degrading_problem()->is_past_delay);
+    w.renewed = 1;
+    run(2000);
+    assert_int_equal(w.seen.health.status, HEALTH_HEALTHY);
+    assert_int_equal(w.alarms, 0);
+}
+
 /* The members do not poll until the second holder has the lock, so their record is new. */
 static void a_new_record_takes_no_failure_from_long_before_its_holder(void **state)
 {
@@ -250,6 +313,8 @@ int main()
         rig_test(a_holder_is_unconfirmed_after_a_short_absence_of_its_member),
         rig_test(a_standby_that_froze_in_the_queue_ends_no_outage),
         rig_test(a_stop_on_all_hosts_is_no_failure_of_the_standby),
+        rig_test(a_holder_that_died_with_all_members_is_never_healthy),
+        rig_test(a_holder_that_survives_all_members_had_no_outage),
         rig_test(a_new_record_takes_no_failure_from_long_before_its_holder),
     };
 
