@@ -222,7 +222,8 @@ const struct option ctl_options[OPT_COUNT] = {
                     "this node's configuration file (default " CONFIG_DEFAULT_PATH ")"},
     [OPT_NAME] = {"name", 0, OPTION_TEXT, "CLUSTER", 0, 0, NULL, "the name of the new cluster"},
     [OPT_APPLICATION] = {"name", 0, OPTION_TEXT, "NAME", 0, 0, NULL,
-                         "run CMD as the service NAME; use the same name on each host"},
+                         "run CMD as the application NAME; use the same name on each host, "
+                         "and list it in [cluster] applications"},
     [OPT_ADVERTISE] = {"advertise", 0, OPTION_TEXT, "HOST[:PORT]", 0, 0, NULL,
                        "the address that other members connect to (default port 7400)"},
     [OPT_CA_KEY] = {"ca-key", 0, OPTION_TEXT, "FILE", 0, 0, NULL,

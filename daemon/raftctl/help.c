@@ -120,8 +120,9 @@ void help_put_general(const struct command *table, struct buf *out)
 {
     buf_put_str(out,
                 "Examples:\n"
-                "  raftctl add-server 10.0.0.4    add a running, empty node as a voter\n"
-                "  raftctl exec -- ./scheduler    run a program only while this node leads\n\n");
+                "  raftctl add-server 10.0.0.4         add a running, empty node as a voter\n"
+                "  raftctl exec --name app -- ./app    run app only while this node leads; list\n"
+                "                                      it in [cluster] applications\n\n");
     help_usage_line(NULL, out);
     buf_put_str(out,
                 "Controls the cluster through the local raftd. All commands work on any member.\n"

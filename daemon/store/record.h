@@ -37,8 +37,7 @@
 #define STORE_NAME_SUMMARY "summary"
 #define STORE_NAME_LOG "log"   /* the database of entries, in log/ */
 #define STORE_NAME_ROWS "rows" /* the database of the state's rows, in state/ */
-/* The database of staging.h. If it is empty, it does not disturb the scrub of 0.9.0, because its
- * name sorts first. */
+/* The database of staging.h. Its name sorts first. */
 #define STORE_NAME_STAGED "incoming"
 
 enum {

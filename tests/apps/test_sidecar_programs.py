@@ -12,7 +12,7 @@ from example_sidecars import EXAMPLES, Go, Python, Shell, load_sidecar
 from harness import wait_until
 
 EACH = pytest.mark.parametrize("kind", [Python, Shell, Go])
-ANNOUNCEMENT = "/v1/watch?application"
+ANNOUNCEMENT = "/v1/watch?application&name=sidecar"
 
 
 class Answers(http.server.BaseHTTPRequestHandler):
@@ -94,7 +94,7 @@ def test_a_refused_announcement_does_not_keep_it_from_acting(kind):
 def test_a_sidecar_takes_its_name_from_the_environment(kind, monkeypatch):
     monkeypatch.setenv("RAFTD_APPLICATION", "mail@1")
     with stand_in() as raftd, contextlib.closing(kind(raftd.url)):
-        wait_until(lambda: ANNOUNCEMENT + "&name=mail%401" in raftd.asked, 10, "it announces its name")
+        wait_until(lambda: "/v1/watch?application&name=mail%401" in raftd.asked, 10, "it announces its name")
 
 
 @pytest.fixture(name="systemd")
@@ -167,8 +167,9 @@ def test_the_go_sidecar_follows_the_leader(make_cluster):
 
 @pytest.mark.heavy
 @EACH
-def test_the_leadership_follows_the_sidecar(make_cluster, kind):
-    cluster = make_cluster(3, options={"raft.election_timeout": "2s"}).formed()
+def test_the_leadership_follows_the_sidecar(make_cluster, kind, monkeypatch):
+    monkeypatch.setenv("RAFTD_APPLICATION", "mail")
+    cluster = make_cluster(3, options={"raft.election_timeout": "2s", "cluster.applications": "mail"}).formed()
     for node in cluster.others(cluster.leader()):
         with contextlib.closing(kind(f"http://{node.http}")) as sidecar:
             wait_until(sidecar.runs, 60, f"the only sidecar acts, on n{node.id}")

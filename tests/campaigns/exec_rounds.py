@@ -3,7 +3,7 @@
 
 usage: exec_rounds.py [--rounds N] [--nodes N] [--seed S]
 
-On each node `raftctl exec -- sh -c 'sleep 1d & sleep 1d'` is started again whenever it ends. One event
+On each node `raftctl exec --name app -- sh -c 'sleep 1d & sleep 1d'` is started again whenever it ends. One event
 happens in each round: a planned hand-over, the leader is killed, stopped for 1 to 3 s or restarted,
 raftctl is stopped for as long, raftctl is killed, or its guardian is killed. Each command locks the same file
 before it does anything else, and its children inherit that lock (see copies.py). Checks:
@@ -210,7 +210,8 @@ class Rounds:
         marks = {node.id: uuid.uuid4().hex for node in cluster}
         self.copies = Copies(cluster.dir, SAME_NODE_S)
         self.witness = Witness(set(marks.values()), self.copies)
-        self.loops = {node.id: Loop(node, marks[node.id], self.copies.command(node.id, *COMMAND)) for node in cluster}
+        self.loops = {node.id: Loop(node, marks[node.id], self.copies.command(node.id, *COMMAND),
+                                    ("-q", "--name", "app")) for node in cluster}
         self.gaps = collections.defaultdict(list)  # what happened -> s
         self.what = {"step-down": self.step_down, "leader killed": self.kill_leader,
                      "leader stopped": self.stop_leader, "leader restarted": self.restart_leader,

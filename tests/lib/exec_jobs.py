@@ -42,13 +42,31 @@ def told_of(node):
     return next(m for m in leader_of(node.cluster).ok("members")["members"] if m["id"] == node.id)
 
 
-def announce(stack, node, name=""):
-    """Opens the stream of a sidecar."""
+def list_applications(cluster, names):
+    """Sets [cluster] applications, and reloads each node that runs."""
+    cluster.options = {**cluster.options, "cluster.applications": names}
+    for node in cluster.running():
+        node.write_conf()
+        node.ok("reload")
+
+
+def open_stream(stack, node, name=""):
+    """Opens the stream of a sidecar, which need not be an application."""
     stream = stack.enter_context(socket.socket(socket.AF_UNIX))
     stream.connect(str(node.http_sock))
     stream.sendall(f"GET /v1/watch?application{name and '&name='}{name} HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
     assert stream.recv(15) == b"HTTP/1.1 200 OK"
-    wait_until(lambda: told_of(node)["applications"], 10, f"the leader knows of the sidecar on n{node.id}")
+    return stream
+
+
+def announce(stack, node, name):
+    """Opens the stream of a sidecar whose name is listed, and waits until the leader knows of it."""
+    def is_known():
+        return any(row["name"] == name and node.id in (row["runs_on"], *row["waits_on"])
+                   for row in leader_of(node.cluster).get("/v1/overview").obj["status"]["applications"])
+
+    stream = open_stream(stack, node, name)
+    wait_until(is_known, 10, f"the leader knows of {name} on n{node.id}")
     return stream
 
 

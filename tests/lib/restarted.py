@@ -10,10 +10,10 @@ SOUND, BROKEN = "exec sleep 1d", "exit 1"
 class Unit:
     """Runs `raftctl exec`, and restarts it as systemd would. Each start of the program adds its node to a file."""
 
-    def __init__(self, node, name, script=SOUND, is_named=True, options=(), kind="exec"):
+    def __init__(self, node, name, script=SOUND, options=(), kind="exec"):
         self.node, self.log, self.job = node, node.cluster.dir / f"{name}.starts", None
         self.command = ("sh", "-c", f"echo $RAFTD_NODE_ID >>{self.log}; {script}")
-        self.options = [*["--name", name] * (is_named and kind == "exec"), *options]
+        self.options = [*["--name", name] * (kind == "exec"), *options]
         self.lock = name if kind == "lock" else None
         self.log.touch()
         self.is_stopped = threading.Event()

@@ -23,6 +23,7 @@ sys.path.append(str(harness.ROOT / "tests/campaigns"))
 from haproxy_rounds import HAProxy, Service  # noqa: E402
 
 EXAMPLES = harness.ROOT / "conf/examples"  # the build of the benchmarks is not installed
+NAME = "app"  # of the application, which each cluster lists
 SCRAPE_S = 0.1
 PROBE_S = 0.005
 PROGRAM = "trap 'echo lose; exit' TERM; echo gain; sleep 1d & wait"
@@ -54,7 +55,8 @@ class Application:
         self.copies |= {node.id: self.start(node) for node in cluster.others(leader)}
 
     def command(self, node: harness.Node) -> list[str]:
-        return ["env", f"RAFTD_HTTP={node.http}", sys.executable, str(EXAMPLES / "sidecar.py")]
+        return ["env", f"RAFTD_HTTP={node.http}", f"RAFTD_APPLICATION={NAME}", sys.executable,
+                str(EXAMPLES / "sidecar.py")]
 
     def start(self, node: harness.Node) -> subprocess.Popen[str]:
         def read() -> None:
@@ -76,7 +78,7 @@ class Application:
 
 class UnderExec(Application):
     def command(self, node: harness.Node) -> list[str]:
-        return node.command("exec", "--", "sh", "-c", PROGRAM, as_json=False)
+        return node.command("exec", "--name", NAME, "--", "sh", "-c", PROGRAM, as_json=False)
 
     def gap_s(self, former: harness.Node) -> float:
         gap = super().gap_s(former)
@@ -116,7 +118,7 @@ class Stopped(UnderExec):
 
     def command(self, node: harness.Node) -> list[str]:
         program = 'echo $$ > "$0"; echo gain; exec sleep 1d'
-        return node.command("exec", "--", "sh", "-c", program, node.dir / "program.pid", as_json=False)
+        return node.command("exec", "--name", NAME, "--", "sh", "-c", program, node.dir / "program.pid", as_json=False)
 
     def victim(self, node: harness.Node) -> tuple[int, int]:
         """The process and its signal."""
@@ -188,6 +190,7 @@ def scrape(stack: contextlib.ExitStack, cluster: harness.Cluster) -> None:
 
 def new_cluster(stack: contextlib.ExitStack, build: pathlib.Path,
                 options: dict[str, str] | None = None) -> harness.Cluster:
+    options = {"cluster.applications": NAME, **(options or {})}
     cluster: harness.Cluster = stack.enter_context(raftd_cluster(build, 3, options))
     start_all([cluster])
     return cluster

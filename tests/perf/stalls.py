@@ -9,7 +9,7 @@ from collections.abc import Callable
 import harness
 from exec_jobs import Exec, family
 from failover import figures, leader_of
-from hand_over import Silent, frozen, new_cluster
+from hand_over import NAME, Silent, frozen, new_cluster
 from lan import AddressEvents, Host, make_bridge
 
 sys.path.append(str(harness.ROOT / "tests/campaigns"))
@@ -28,7 +28,7 @@ ADVERT_S = 0.1
 def outlasts(cluster: harness.Cluster, stall: float, whole_host: bool, rounds: int) -> bool:
     """The random rests spread the rounds over the intervals of heartbeats and renewals."""
     leader = leader_of(cluster)[0]
-    with Exec(leader, "sleep", "1d", program=leader.build / "daemon/raftctl/raftctl") as job:
+    with Exec(leader, "sleep", "1d", options=("--name", NAME), program=leader.build / "daemon/raftctl/raftctl") as job:
         job.running()
         pids = [leader.pid, *(family(job.pid) if whole_host else [])]
         for number in range(rounds):

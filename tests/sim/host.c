@@ -219,6 +219,7 @@ void host_crash(struct sim *s, struct sim_host *h, const char *why)
     h->node = NULL;
     execs_host_down(h);
     applications_host_down(h);
+    h->scan = (struct sim_scan){};
     watchers_host_down(s, h);
     h->crash = SIM_CRASH_NONE;
     network_host_down(s, h);
@@ -392,6 +393,7 @@ static void end_turn(struct sim *s, struct sim_host *h, bool was_persisted)
     states_note_installed(s, h);
     check_turn(s, h);
     applications_note_turn(s, h);
+    placement_check_turn(s, h, out);
     ability_check_turn(s, h, &unable);
     expiry_turn(s, h, out);
     watchers_turn(s, h);
@@ -535,6 +537,7 @@ static bool feed(struct sim *s, struct sim_host *h, struct sim_event *e)
     case SIM_EV_OPERATOR:
     case SIM_EV_SIDECAR:
     case SIM_EV_EXEC:
+    case SIM_EV_SCAN:
     case SIM_EV_COPY:
     case SIM_EV_AIM:
     case SIM_EV_OWNER:

@@ -90,7 +90,8 @@ const char *const sim_invariants[SIM_INVARIANTS + 1] = {
         "The cluster writes while the members that `raftctl maintain` has let go are down.",
     [36] = "If the faults stand still, the leadership comes to rest. No voter to which the leader "
            "could hand over is then better for the applications, unless a transfer has named the "
-           "leader. The verdict of `health` on the applications is true.",
+           "leader. No other program moves or holds the leadership. The verdict of `health` on "
+           "the applications is true.",
     [37] = "A removal ends, and takes no member out while its units run. A wrong address does not "
            "cost one of an odd number of voters, and the repeat of a replacement finishes it.",
     [38] = "If the clients of a service have had no answer for 15 s after a fault that raftd can "

@@ -32,7 +32,7 @@ static void stop(struct sim *s, struct sim_host *h, uint64_t number)
 
 static void install(struct sim *s, struct sim_host *h, uint64_t number, enum sim_condition version)
 {
-    for (uint32_t i = 0; i < SIM_STRAY; i++) {
+    for (uint32_t i = 0; i < SIM_VISITOR; i++) {
         if (i % SIM_APPLICATIONS == number % SIM_APPLICATIONS) {
             application_set(s, h, i, version);
             h->programs.copies[i].restarts = true;

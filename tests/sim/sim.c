@@ -254,6 +254,9 @@ static void dispatch(struct sim *s, struct sim_event *e)
     case SIM_EV_AIM:
         dispatch_churn(s, e);
         return;
+    case SIM_EV_SCAN:
+        placement_scan(s, &s->hosts[e->host]);
+        return;
     case SIM_EV_COPY:
         copy_act(s, e->number);
         return;

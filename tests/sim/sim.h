@@ -18,6 +18,7 @@
 #include "msgs.h"
 #include "raftd/server/holders.h"
 #include "raftd/server/stall.h"
+#include "scans.h"
 #include "stats.h"
 #include "vdisk.h"
 
@@ -64,6 +65,7 @@ enum sim_event_type {
     SIM_EV_OPERATOR, /* asks for a change of the membership or of the leader */
     SIM_EV_SIDECAR,  /* a sidecar asks a host whether it leads */
     SIM_EV_EXEC,     /* the program `number` beside `host` acts (execs.c, applications.c) */
+    SIM_EV_SCAN,     /* `host` scans for problems (placement.c) */
     SIM_EV_COPY,     /* the copy `number` acts (copies.c) */
     SIM_EV_AIM,      /* a fault hits `host`, which a change concerns */
     SIM_EV_OWNER,    /* an owner of leases acts; `number`: a lease that is about to expire, or 0 */
@@ -190,6 +192,7 @@ struct sim_host {
     struct peer_leases *late_reply; /* a copy, for its next process; NULL: none */
     raft_id late_reply_from;
     struct sim_history history;
+    struct sim_scan scan;
     uint32_t timeout_ms; /* T of its process */
     bool founder_listed;
     bool bootstraps;

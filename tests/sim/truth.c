@@ -35,24 +35,29 @@ void truth_setup(struct sim *s)
     s->outage->copies = mem_zalloc(sizeof *s->outage->copies);
 }
 
-/* With [cluster] applications, a name that is not listed does not count. So it lists all. */
+/* With [cluster] applications, a name that is not listed does not count. So it lists all. A sidecar
+ * is an application only with that list. */
 static void install(struct truth *t)
 {
     struct sim *s = t->sim;
 
     s->applications.has_list = sim_dice(s, 3) == 0;
     SERVICE_EACH (v, t) {
+        v->way = &ANY_OF(s, ways);
+        s->applications.has_list |= !v->way->kind;
+    }
+    SERVICE_EACH (v, t) {
         const uint32_t number = (uint32_t)(v - t->services);
-        const struct way *way = &ANY_OF(s, ways);
+        const struct way *way = v->way;
         const bool is_lock = way->kind == &claim_of_lock;
 
         *v = (struct service){.sim = s,
-                              .name = applications_names[KIND_NAMED + number],
+                              .name = applications_names[number],
                               .number = number,
                               .way = way,
                               .is_listed = s->applications.has_list ||
                                            (is_lock && !way->has_file && !way->has_check)};
-        s->applications.expected |= (uint32_t)!is_lock << (KIND_NAMED + number);
+        s->applications.expected |= (uint32_t)!is_lock << number;
         if (is_lock && v->is_listed) {
             (void)snprintf(t->listed_locks.names[t->listed_locks.count++],
                            sizeof *t->listed_locks.names, "%s", v->name);

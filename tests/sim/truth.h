@@ -8,7 +8,6 @@
 #define RAFTD_TESTS_SIM_TRUTH_H
 
 #include "copies.h"
-#include "core/scan/problem_scan.h"
 #include "supervisor/rules/check_plan.h"
 
 enum { TRUTH_SERVICES = 2, TRUTH_HOSTS_MAX = 5 };
@@ -69,9 +68,7 @@ struct service {
 
 struct witness { /* what one member says */
     uint64_t life;
-    struct problem_scan survey;
     struct scan_result seen; /* at its last look */
-    uint64_t traced;         /* a hash of the last list in the trace */
     sim_us started_at, looks_at;
     sim_us unled_at; /* the last moment at which it may have lacked a usable leader */
 };
@@ -81,7 +78,6 @@ struct truth {
     struct service services[TRUTH_SERVICES];
     struct witness witnesses[TRUTH_HOSTS_MAX];
     struct application_list listed_locks; /* [cluster] locks */
-    struct lock_scan locks;               /* only during a look */
     uint32_t faulty;                      /* a bit for each host that is dead or cut off */
     sim_us faulty_at;                     /* the last moment at which a host was faulty */
     raft_term term;                       /* of the last leader */
@@ -121,6 +117,9 @@ sim_us program_time_to_stop(const struct program *p, const struct part *part);
 enum release_cause program_ending(const struct program *p);
 void program_note_step(struct program *p);          /* of its supervisor */
 uint32_t program_start_ms(const struct program *p); /* for `hold`; 0: it is not starting */
+/* Returns the facts that raftctl reports with this request. */
+struct instance_facts program_facts(const struct program *p, const struct raftd_query *q);
+bool program_is_privileged(const struct program *p);
 void program_fill(const struct program *p, const struct raftd_query *q, struct admin_request *r);
 
 /* ---- truth_verdict.c: invariant 38 ---- */

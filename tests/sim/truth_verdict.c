@@ -4,7 +4,6 @@
 
 #include <string.h>
 
-#include "base/crc.h"
 #include "base/minmax.h"
 #include "contestants.h"
 
@@ -61,24 +60,11 @@ static bool is_witnessed(const struct truth *t, sim_us at)
     return false;
 }
 
-/* Any local user can start a sidecar. If it is not listed and only one host has it, it gets only a
- * warning until a process of raftd has seen it up. */
-static bool is_lone_name(const struct truth *t, const struct service *v)
-{
-    uint32_t hosts = 0;
-
-    PROGRAM_EACH (p, v) {
-        hosts += is_not_stopped(p);
-    }
-    return !v->way->kind && !v->is_listed && hosts == 1 &&
-           !is_witnessed(t, v->answered_at - min_u64(v->answered_at, MOVE_US));
-}
-
 /* May the service be down without a critical problem? A service that is not listed may be stopped.
  * After a first start or a planned move, a copy has its --check-start. */
 static bool has_excuse(const struct truth *t, const struct service *v)
 {
-    return (!v->is_listed && !any_program(v, is_not_stopped)) || is_lone_name(t, v) ||
+    return (!v->is_listed && !any_program(v, is_not_stopped)) ||
            (!is_witnessed(t, v->failed_at) && any_program(v, program_is_starting));
 }
 
@@ -163,28 +149,11 @@ static void observe(struct truth *t)
 
 /* ---- What a member says ---- */
 
-/* Prints the list if it has other problems or severities than the last time. */
-static void trace_list(struct sim *s, const struct sim_host *h, struct witness *w)
-{
-    struct buf text = BUF_INIT;
-
-    PROBLEM_EACH (p, &w->seen.problems) {
-        buf_printf(&text, " %s %s %s;", problem_severity_word(p->severity),
-                   problem_table[p->code].code_name, p->subject);
-    }
-    if (w->traced != hash64(0, text.data, text.size)) {
-        w->traced = hash64(0, text.data, text.size);
-        sim_trace(s, h, "lists%s", text.size ? buf_str(&text) : " nothing");
-    }
-    buf_done(&text);
-}
-
 static void look(struct truth *t, struct sim_host *h, struct witness *w)
 {
     struct sim *s = t->sim;
 
     if (w->life != h->life) {
-        memset(&w->survey, 0, sizeof w->survey);
         w->life = h->life;
         w->started_at = w->looks_at = s->now;
     }
@@ -192,19 +161,7 @@ static void look(struct truth *t, struct sim_host *h, struct witness *w)
         return;
     }
     w->looks_at = s->now + LOOK_US;
-    const struct scan_input in = {.now = host_clock(s, h),
-                                  .wall_ms = SIM_EPOCH_MS + s->now / 1000,
-                                  .configured_locks = &t->listed_locks,
-                                  .locks = &t->locks,
-                                  .disk = PEER_DISK_OK,
-                                  .free_bytes = HEALTH_UNKNOWN,
-                                  .reserve_bytes = HEALTH_UNKNOWN};
-    struct buf line = BUF_INIT;
-
-    lock_scan_all(h->node, in.now, in.wall_ms, &t->locks);
-    problem_scan_run(&w->survey, h->node, &in, &w->seen, &line);
-    buf_done(&line);
-    trace_list(s, h, w);
+    scan_host(s, h, &t->listed_locks, &w->seen);
 }
 
 static bool names(const struct problem *p, const struct service *v)

@@ -159,6 +159,10 @@ class Host:
             text = text.replace(old, new)
         self.conf().write_text(text)
 
+    def list_applications(self, *names: str) -> None:
+        """Sets [cluster] applications in the configuration."""
+        self.edit(("#applications = ", f"applications = {', '.join(names)}\n#"))
+
     def unit(self, name: str, text: str) -> None:
         file = self.root / "etc/systemd/system" / name
         file.parent.mkdir(exist_ok=True)

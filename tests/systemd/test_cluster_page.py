@@ -69,6 +69,9 @@ def test_page_with_tls(hosts):
 @pytest.mark.hosts(count=4)
 def test_readme_transcript(hosts):
     """Only web1 and web2 have a sidecar, so web2 is the successor of web1."""
+    for host in hosts:
+        host.list_applications("app")
+    on_each(hosts[:3], lambda host: host.ctl("reload"))
     for host in hosts[:2]:
         host.shell("systemd-run -q -u announcer -p Restart=always -p StandardOutput=null "
                    + readme.line("watch?application", "docs/leader-discovery.md"))

@@ -18,7 +18,7 @@ enum past_problem_class { PAST_MINOR, PAST_WARNING, PAST_CRITICAL, PAST_RANKS };
 enum {
     PAST_PROBLEMS_MAX = 64, /* slots for warnings, and as many for critical problems */
     PAST_MINOR_MAX = 8,
-    PAST_PROBLEMS_BYTES_MAX = 192 << 10, /* maximum encoded size; 0.9.0 reads no larger file */
+    PAST_PROBLEMS_BYTES_MAX = 192 << 10, /* maximum encoded size; 0.10.0 reads no larger file */
 };
 
 struct past_problem {

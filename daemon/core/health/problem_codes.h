@@ -51,6 +51,9 @@
     X(APPLICATION_NAME_SHARED, "application_name_shared", MEMBER, WARNING, 5, 0, \
       "Two users run an application with the same name on one host, and only one of them counts.", \
       "On NAME, stop the program that should not have that name, or give it another one. If the instance that does not count is the right one, restart it afterwards.") \
+    X(APPLICATION_UNLISTED, "application_unlisted", APPLICATION, WARNING, 5, 0, \
+      "A sidecar, or an unprivileged user's program with a name, has no failover, because the cluster has no list of applications.", \
+      "Add NAME and all other applications to [cluster] applications in each raftd.conf, and reload.") \
     X(LOCK_DOWN, "lock_down", LOCK, CRITICAL, 10, 0, \
       "The service under a lock has no holder, or has not passed its check since a failure.", \
       PROBLEM_LOCK_REPAIR " If it was stopped for good, run raftctl forget {NAME}.") \

@@ -85,6 +85,10 @@ void services_check_standbys(const struct scan_context *l, const struct service_
 void members_fill_health_facts(const struct scan_context *l, struct health_member *members,
                                struct health_facts *out);
 void members_find_problems(const struct scan_context *l);
+/* Advances the service record of an application by this poll, and returns the record. */
+struct service_record *applications_update_record(const struct scan_context *l,
+                                                  const struct application_table *t,
+                                                  const struct table_column *a, uint64_t key);
 void applications_find_problems(const struct scan_context *l);
 void applications_put_names(const struct scan_context *l, struct buf *out);
 void locks_find_problems(const struct scan_context *l);

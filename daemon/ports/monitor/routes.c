@@ -298,7 +298,8 @@ static const struct monitor_route routes[] = {
                  .help = "The stream has /v1/overview instead, at least once a second."},
                 {"application", HTTP_FLAG,
                  .help = "The client is the application on this host, for as long as the stream is "
-                         "open. The leadership follows it. Only from loopback or a Unix socket."},
+                         "open. The leadership follows it if [cluster] applications lists its "
+                         "name. Only from loopback or a Unix socket."},
                 {"name", HTTP_STRING,
                  .help = "With `application`: its name, which is the same on each host."})},
     {"/v1/status", run_status, "getStatus",

@@ -32,8 +32,8 @@ class Keeper(Loop):
 
     def __init__(self, hosts: Hosts, node: Node, lock: str | None, command: list[str], mark: str,
                  own_status: int | None = None) -> None:
-        ttl = ["--ttl", f"{LOCK_TTL_S:g}s"] if lock else []
-        super().__init__(node, mark, command, [*ttl, "--grace", "2s"], lock)  # the service ignores SIGTERM
+        options = ["--ttl", f"{LOCK_TTL_S:g}s"] if lock else ["--name", "app"]
+        super().__init__(node, mark, command, [*options, "--grace", "2s"], lock)  # the service ignores SIGTERM
         self.hosts, self.lock, self.own_status = hosts, lock, own_status
         self.name = f"raftctl {f'lock {lock}' if lock else 'exec'} on n{node.id}"
         self.killed: set[int] = set()  # process ids

@@ -55,7 +55,7 @@ def gone_in(job, seconds):
 @pytest.mark.parametrize("script, status", [("exit 0", 0), ("exit 3", 3), ("exit 75", 75), ("kill -9 $$", 137),
                                             ("kill -TERM $$", 143)])
 def test_the_exit_status_is_that_of_the_command(single, script, status):
-    assert run(single[1], "sh", "-c", script) == (status, "", "")
+    assert run(single[1], "sh", "-c", script, options=["--quiet"]) == (status, "", "")
 
 
 def test_commands_that_cannot_run(single):
@@ -122,9 +122,8 @@ def test_a_reader_of_its_output_sees_the_end(single):
 # ---- Waiting ----
 
 def start_on_all(leader):
-    """The leader's comes first, because the leadership would follow an earlier one."""
     jobs = {}
-    for node in leader, *leader.cluster.others(leader):
+    for node in leader.cluster:
         jobs[node.id] = Exec(node, *GROUP)
         wait_until(lambda: told_of(node)["exec"], 10, f"the leader knows of the exec on n{node.id}")
     return jobs

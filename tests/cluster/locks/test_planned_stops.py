@@ -1,15 +1,14 @@
 """How much time a program gets to stop by default, and what the command that moves it says."""
 import contextlib
-import os
-import shutil
 import signal
 
 import pytest
 from exec_jobs import LOST, Exec, on_sigterm, told_of
 from gateway import Client
-from harness import CALM, RAFTCTL, wait_until
+from harness import CALM, wait_until
 from lock_jobs import holding, until_file, waiting
 from maintenance import Command
+from needs import needs_root
 from nobody import as_nobody
 from views import leader_of
 
@@ -130,8 +129,8 @@ def test_a_notify_script_delays_a_move_only_until_its_timeout(node, start):
 
 # ---- The leadership ----
 
-def stand_by(stack, node, **how):
-    job = stack.enter_context(Exec(node, "sleep", "1d", options=("--name", "app"), **how))
+def stand_by(stack, node):
+    job = stack.enter_context(Exec(node, "sleep", "1d", options=("--name", "app")))
     wait_until(lambda: told_of(node)["exec"], 30, "the leader knows of the standby")
     return job
 
@@ -163,21 +162,26 @@ def test_a_hand_over_reports_sigkill(make_cluster, stack, how):
     assert old.wait() == LOST
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="needs root, to become another user")
-@pytest.mark.parametrize("kind", ["stray", "listed", "standby"])
-def test_an_unprivileged_program_delays_a_stop_only_as_a_service(make_cluster, stack, kind):
-    listed = {"cluster.applications": "app"} if kind == "listed" else {}
-    cluster = make_cluster(3, options={**DEFAULT_STOP, **listed}).formed()
+@needs_root
+def test_an_unprivileged_application_saves_beside_a_privileged_one(make_cluster, stack):
+    cluster = make_cluster(3, options={**DEFAULT_STOP, "cluster.applications": "app, mail"}).formed()
     leader = leader_of(cluster)
-    how = {"prefix": as_nobody(), "program": shutil.copy(RAFTCTL, cluster.dir)}
-    for each in cluster:
-        each.dir.chmod(0o755)
-    program = saves(600 if kind == "stray" else 6)
-    job = runs(stack.enter_context(Exec(leader, *program, options=("--name", "app"), **how)))
-    if kind == "standby":
-        stand_by(stack, cluster.others(leader)[0], **how)
+    stand_by(stack, leader).running()
+    mail = runs(stack.enter_context(Exec(leader, *saves(4), options=("--name", "mail"), prefix=as_nobody())))
+    stand_by(stack, cluster.others(leader)[0])
+    assert "killed" not in leader.ok("step-down")
+    assert mail.wait() == LOST and "saved" in mail.err
+
+
+@needs_root
+@pytest.mark.parametrize("listed, gets_grace", [("mail", True), ("", True), ("app", False)],
+                         ids=["it is an application", "there is no application", "another one is"])
+def test_the_grace_of_an_unprivileged_program_at_a_stop(make_cluster, stack, listed, gets_grace):
+    leader = leader_of(make_cluster(3, options={**DEFAULT_STOP, "cluster.applications": listed}).formed())
+    job = runs(stack.enter_context(Exec(leader, *saves(6 if gets_grace else 600), options=("--name", "mail"),
+                                        prefix=as_nobody())))
     leader.stop()
-    assert job.wait() == LOST and ("saved" in job.err) == (kind != "stray")
+    assert job.wait() == LOST and ("saved" in job.err) == gets_grace
 
 
 def test_a_second_signal_ends_a_stop_at_once(make_cluster, stack):

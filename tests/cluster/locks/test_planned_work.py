@@ -19,6 +19,7 @@ from viewing import SERVICE, STOPPING, STUCK, as_contestant, noted
 
 ALWAYS = ("sh", "-c", 'while :; do "$@"; done', "sh")  # as Restart=always
 AT_ONCE = ("--wait-timeout", "0")
+NAMED = ("--name", "app")
 
 
 def queue_up(nodes, begin):
@@ -68,9 +69,9 @@ def test_the_last_good_host_keeps_the_leadership_for_its_exec(trio, tmp_path):
     script = f"test $RAFTD_NODE_ID = {good.id} && exec sleep 1d; sleep 0.5; exit 1"
     restarts = ("sh", "-c", 'while :; do "$@"; sleep 1; done', "sh")
     with contextlib.ExitStack() as execs:
-        execs.enter_context(Exec(good, "sh", "-c", script, prefix=restarts)).running()
+        execs.enter_context(Exec(good, "sh", "-c", script, options=NAMED, prefix=restarts)).running()
         for node in trio.others(good):
-            execs.enter_context(Exec(node, "sh", "-c", script, prefix=restarts))
+            execs.enter_context(Exec(node, "sh", "-c", script, options=NAMED, prefix=restarts))
         wait_until(lambda: all(member["exec"] for member in good.status()["members"]), 30, "each exec is there")
         command = maintain(good, "--timeout", "1m", "--", "touch", tmp_path / "ran", proof=USUAL_PROOF)
         command.ends(125, "so this member leads again")
@@ -166,14 +167,14 @@ def test_an_exec_has_to_wait_there_again(trio):
         return next(member["exec"] for member in node.status()["members"] if member["id"] == node.id)
 
     node = trio.others(trio.leader())[0]
-    with Exec(trio.leader(), "sleep", "1d") as first:
+    with Exec(trio.leader(), "sleep", "1d", options=NAMED) as first:
         first.running()
-        with Exec(node, "sleep", "1d"):
+        with Exec(node, "sleep", "1d", options=NAMED):
             wait_until(has_exec, 30, "the exec waits")
             maintain(node, "--reboot").ends()
         wait_until(lambda: not has_exec(), 30, "the exec has ended")
-        command = boot(node).says("an application of the leader ran here before")
-        with Exec(node, "sleep", "1d"):
+        command = boot(node).says("app ran here before")
+        with Exec(node, "sleep", "1d", options=NAMED):
             command.ends(0, "this member is back")
 
 

@@ -12,6 +12,8 @@ import pytest
 from admin_socket import ERRORS, AdminSocket
 from exec_jobs import Exec, on_sigterm
 from harness import CALM, RAFTD, wait_until
+from needs import needs_root
+from nobody import as_nobody
 from views import leader_of
 
 STREAM = "/v1/watch?application"
@@ -79,17 +81,31 @@ def test_exec_says_that_a_job_needs_no_name(node, stack):
     assert job.wait() == 0 and "--name" not in job.err
 
 
-def test_an_outranked_exec_is_told_to_list_its_name(make_cluster, stack):
+def test_exec_says_that_a_failure_moves_the_leadership_only_with_a_name(node, stack):
+    def warns(*command, options=()):
+        job = stack.enter_context(Exec(node, *command, options=options))
+        job.wait()
+        return job.err.count("the leadership moves only for a program with a --name")
+
+    assert warns("false") == 1
+    assert warns("sleep", "1d", options=["--check", "false", "--check-start", "0s", "--check-interval", "50ms"]) == 1
+    assert not warns("true")
+    for options in ["--name", "a"], ["--wait-timeout", "1h"], ["--quiet"]:
+        assert not warns("false", options=options), options
+
+
+@needs_root
+def test_an_exec_that_gets_no_grace_is_told_to_list_its_name(make_cluster, stack):
     cluster = make_cluster(2, options={**CALM, "cluster.applications": "billing"}).formed()
     leader = leader_of(cluster)
     for node in leader, *cluster.others(leader):
         named(stack, node, "billing")
         counts(node, 1)
     job = stack.enter_context(Exec(leader, "sh", "-c", "trap '' TERM; echo trapped >&2; sleep 1d",
-                                   options=["--name", "mail", "--grace", "60s"]))
+                                   options=["--name", "mail", "--grace", "1h"], prefix=as_nobody()))
     job.said("trapped")
     leader.ok("step-down")
-    job.said("--name to [cluster] applications")
+    job.said("its time by listing its --name in [cluster] applications")
     assert job.wait() and "needs no --name" not in job.err
 
 
@@ -97,7 +113,7 @@ def test_a_name_above_the_limit_waits_for_room(node, stack):
     assert [announce(stack, node, f"&name=s{i}") for i in range(13)] == [None] * 12 + ["too_large"]
     assert not announce(stack, node, "&name=s0")
     jobs = [named(stack, node, f"e{i}") for i in range(4)]
-    counts(node, 17)
+    counts(node, 4)
     late = named(stack, node, "late")
     late.said("too many names")
     assert not late.commands()
@@ -112,16 +128,17 @@ def test_only_the_names_of_the_setting_count(make_cluster, stack):
     billing, other = named(stack, node, "billing"), named(stack, node, "other")
     bare = stack.enter_context(Exec(node, "sleep", "1d"))
     assert not any(announce(stack, node, query) for query in ("", "&name=mail", "&name=another"))
+    other.said("the leadership does not follow other. Add that name to [cluster] applications")
     for job in (other, bare):
-        job.said("[cluster] applications")
         job.running()
     counts(node, 2)
-    assert "applications" not in billing.err
+    assert "applications" not in billing.err + bare.err
     expect(node, "none")
     counts(node, 0)
     billing.said("[cluster] applications")
     expect(node, "")
-    counts(node, 6)
+    counts(node, 2)
+    assert [row["name"] for row in node.status()["applications"]] == ["billing", "other"]
     assert other.err.count("[cluster] applications") == 1
 
 
@@ -155,11 +172,12 @@ def test_members_compare_the_setting(make_cluster):
 # ---- Browsers and proxies ----
 
 def test_a_browser_or_a_proxy_announces_nothing(node, stack):
+    expect(node, "billing")
     for header in ("Origin: null", "Sec-Fetch-Site: cross-site", "User-Agent: Mozilla/5.0", "Via: 1.1 proxy",
                    "Forwarded: for=192.0.2.1", "x-forwarded-for: 192.0.2.1", "X-Forwarded-Host: example.org",
                    "X-Forwarded-Proto: https", "X-Real-IP: 192.0.2.1"):
         headers = dict([header.split(": ")])
-        assert announce(stack, node, headers=headers) == "permission_denied", header
+        assert announce(stack, node, "&name=billing", headers) == "permission_denied", header
         assert not announce(stack, node, "=false", headers)
     counts(node, 0)
 

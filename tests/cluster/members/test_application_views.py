@@ -2,12 +2,11 @@
 import contextlib
 import shutil
 import signal
-import socket
 import subprocess
 
 import lan
 import pytest
-from exec_jobs import Exec
+from exec_jobs import Exec, announce, list_applications
 from harness import CALM, wait_until
 from views import all_say, application, leader_of, metrics, verdict
 
@@ -31,27 +30,13 @@ def _stack(make_cluster):
 @pytest.fixture(name="start")
 def _start(stack):
     """Starts an exec, and waits until the leader knows of it."""
-    def start(node, name=None):
+    def start(node, name):
         before = copies(node)
-        job = stack.enter_context(Exec(node, "sleep", "1d", options=["--name", name] if name else []))
+        job = stack.enter_context(Exec(node, "sleep", "1d", options=["--name", name]))
         wait_until(lambda: copies(node) > before or job.process.poll() is not None, 20, "the leader knows of it")
         assert job.process.poll() is None, job.err
         return job
     return start
-
-
-@pytest.fixture(name="announce")
-def _announce(stack):
-    """The same for the stream of a sidecar."""
-    def announce(node, name):
-        before = copies(node)
-        query = f"application&name={name}" if name else "application"
-        stream = stack.enter_context(socket.socket(socket.AF_UNIX))
-        stream.connect(str(node.http_sock))
-        stream.sendall(f"GET /v1/watch?{query} HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
-        wait_until(lambda: copies(node) > before, 20, "the leader knows of it")
-        return stream
-    return announce
 
 
 def copies(node):
@@ -70,12 +55,13 @@ def crash(node, name):
     assert node.run("exec", "--name", name, "--", "false").returncode == 1
 
 
-@pytest.mark.smoke
-def test_no_voter_has_both_applications(trio, announce):
+@pytest.mark.slow
+def test_no_voter_has_both_applications(trio, stack):
     both, first, second = trio
-    old = [announce(both, "billing"), announce(both, "mail")]
-    announce(first, "billing")
-    announce(second, "mail")
+    list_applications(both.cluster, "billing, mail")
+    old = [announce(stack, both, "billing"), announce(stack, both, "mail")]
+    announce(stack, first, "billing")
+    announce(stack, second, "mail")
     for stream in old:
         stream.close()
     wait_until(lambda: leader_of(both.cluster) is not both, 20, "it hands over")
@@ -86,7 +72,8 @@ def test_no_voter_has_both_applications(trio, announce):
         application(node, runs, state="runs", down=False, runs_on=leader.id)
         application(node, down, state="nowhere", down=True, needs_lock=True, runs_on=None, waits_on=[standby.id])
         code, line = verdict(node)
-        assert code == 1 and down in line and runs not in line and "raftctl lock" in line
+        outage = line.split("; ")[1]  # the warning that the other one has no standby follows
+        assert code == 1 and down in outage and runs not in outage and "raftctl lock" in outage
         found = metrics(node)
         assert [found[f'raftd_application_faulty{{application="{name}"}}'] for name in (runs, down)] == [0, 1]
         assert found[f'raftd_application_active{{application="{runs}",id="{leader.id}",member="n{leader.id}"}}'] == 1
@@ -94,13 +81,6 @@ def test_no_voter_has_both_applications(trio, announce):
             lines = node.run(view, text=True).stdout.splitlines()
             assert [line.split()[1] for line in lines if line.startswith("app ")] == ["billing", "mail"]
     wait_until(lambda: f"begun code=application_down subject={down} " in leader.log_text(), 30, "the log names it")
-
-
-@pytest.mark.parametrize("runs, waits", [(None, "bill"), ("bill", None)])
-def test_a_program_that_has_its_name_only_on_some_hosts(trio, start, runs, waits):
-    for node, name in zip(trio, (runs, None, waits)):
-        start(node, name)
-    assert "the same name" in application(trio[0], waits, down=True)["summary"]
 
 
 @pytest.mark.parametrize("suspect", ["billing", "mail"])
@@ -144,29 +124,21 @@ def test_a_hand_over_names_what_the_successor_lacks(trio, start):
     assert "mail" in warning and "billing" not in warning
 
 
-def test_a_job_that_finishes_again_and_again_has_its_count(trio, start):
-    leader, other, _ = trio
-    for _ in range(3):
-        assert leader.run("exec", "--", "true").returncode == 0
-    start(other)
-    for node in trio:
-        assert "3 times" in node.run("status", text=True).stdout
-        application(node, None, state="finished", finishes=3, down=False, waits_on=[other.id])
-
-
-def test_only_the_application_that_fails_is_blamed(trio, announce):
+def test_only_the_application_that_fails_is_blamed(trio, stack):
     leader = trio[0]
-    announce(leader, "billing")
+    list_applications(leader.cluster, "billing, mail")
+    announce(stack, leader, "billing")
     for _ in range(2):
-        announce(leader, "mail").close()
+        announce(stack, leader, "mail").close()
         wait_until(lambda: copies(leader) == 1, 20, "the leader knows of its end")
     for node in trio:
-        code, line = verdict(node)
-        assert code == 1 and "mail" in line and "billing" not in line
         assert losses(application(node, "mail", state="failing", down=True)) == {leader.id: "failed"}
+        code, line = verdict(node)
+        assert code == 1 and "mail" in line and "billing" not in line.split("; ")[1]
         application(node, "billing", state="runs", down=False, losses=[])
 
 
+@pytest.mark.smoke
 def test_each_history_names_the_application(trio, start):
     leader, other, learner = trio
     leader.ok("demote", learner.id, "--force")
@@ -180,19 +152,18 @@ def test_each_history_names_the_application(trio, start):
     assert "mail" in other.run("history", text=True).stdout and "application=mail" in leader.log_text()
 
 
-@pytest.mark.parametrize("name, is_expected", [(None, False), ("mail", False), ("mail", True)])
-def test_sidecars_that_have_ended_on_all_hosts(make_cluster, announce, name, is_expected):
-    cluster = make_cluster(3, options={**QUICK, **({"cluster.applications": name} if is_expected else {})}).formed()
-    leader = leader_of(cluster)
-    streams = {node: announce(node, name) for node in [leader, *cluster.others(leader)]}
+@pytest.mark.slow
+def test_sidecars_that_have_ended_on_all_hosts(trio, stack):
+    list_applications(trio[0].cluster, "mail")
+    streams = {node: announce(stack, node, "mail") for node in trio}
     for node, stream in reversed(streams.items()):
         stream.close()
         wait_until(lambda: not copies(node), 20, "the leader knows of its end")
-    for node in cluster:
+    for node in trio:
         assert "\napp " in node.run("status", text=True).stdout
-        application(node, name, state="nowhere", down=is_expected, runs_on=None, waits_on=[])
-        assert metrics(node)["raftd_application_down"] == is_expected
-        assert not is_expected or node.status()["health"]["status"] == "degraded"
+        application(node, "mail", state="nowhere", down=True, runs_on=None, waits_on=[])
+        assert metrics(node)["raftd_application_down"] == 1
+        assert node.status()["health"]["status"] == "degraded"
 
 
 def test_a_firewall_is_no_failure_of_the_application(make_cluster, own_network, stack, start):
@@ -206,7 +177,7 @@ def test_a_firewall_is_no_failure_of_the_application(make_cluster, own_network, 
     cluster.member_list[:] = [f"{node.id}@{node.address}" for node in cluster]
     leader = leader_of(cluster.formed())
     others = cluster.others(leader)
-    old, *new = (start(node) for node in [leader, *others])
+    old, *new = (start(node, "mail") for node in [leader, *others])
     old.running()
     subprocess.run([*leader.host.inside, "nft",
                     "table ip wall { chain input { type filter hook input priority 0; tcp dport 7400 drop; }; }"],
@@ -215,10 +186,10 @@ def test_a_firewall_is_no_failure_of_the_application(make_cluster, own_network, 
     for node in cluster:
         assert "application failed" not in node.run("history", text=True).stdout
         assert all(member["application_failed_ms"] is None for member in node.status()["members"])
-    assert losses(application(leader, None)) == {leader.id: "lost_majority"}
+    assert losses(application(leader, "mail")) == {leader.id: "lost_majority"}
     subprocess.run([*leader.host.inside, "nft", "delete table ip wall"], check=True)
     for node in cluster:
-        wait_until(lambda: losses(application(node, None, state="runs")) == {leader.id: "lost_majority"},
+        wait_until(lambda: losses(application(node, "mail", state="runs")) == {leader.id: "lost_majority"},
                    30, "the cause")
         assert {motive for _, motive, _ in motives(node)} <= {"lost_majority"}
 
@@ -263,33 +234,19 @@ def test_health_does_not_pass_a_version_that_may_still_fail(trio, start):
 # ---- A copy is starting until its check has passed ----
 
 def checked(node, name, path):
-    return Exec(node, "sleep", "1d", options=[*["--name", name] * bool(name), "--check", f"test -e {path}",
+    return Exec(node, "sleep", "1d", options=["--name", name, "--check", f"test -e {path}",
                                               "--check-start", "1h", "--check-interval", "100ms"])
 
 
-@pytest.mark.parametrize("name", ["mail", None])
-def test_a_copy_is_starting_until_its_check_has_passed(trio, name, tmp_path):
-    with checked(trio[0], name, tmp_path / "ready"):
+def test_a_copy_is_starting_until_its_check_has_passed(trio, tmp_path):
+    with checked(trio[0], "mail", tmp_path / "ready"):
         for node in trio:
-            row = application(node, name, state="starting", starting=True, down=False, proving_ms=0)
+            row = application(node, "mail", state="starting", starting=True, down=False, proving_ms=0)
             assert row["summary"].startswith("is starting on ")
         assert {node.status()["health"]["status"] for node in trio} == {"healthy"}
         (tmp_path / "ready").touch()
         for node in trio:
-            application(node, name, state="runs", starting=False)
-
-
-def test_the_start_of_a_copy_without_a_name_outlasts_another_copy(trio, start, tmp_path):
-    leader = trio[0]
-    first = start(leader)
-    with checked(leader, None, tmp_path / "ready"):
-        application(leader, None, label="(exec 1)", state="runs")
-        application(leader, None, label="(exec 2)", state="starting")
-        first.signal(signal.SIGTERM)
-        application(leader, None, label="(exec 1)", state="starting")
-    wait_until(lambda: not copies(leader), 20, "both have ended")
-    start(leader)
-    application(leader, None, label="(exec 1)", state="runs")
+            application(node, "mail", state="runs", starting=False)
 
 
 @pytest.mark.slow
@@ -312,10 +269,10 @@ def test_the_previous_release_tells_that_a_copy_is_starting(trio, tmp_path, old)
     other.stop()
     other.build = old
     other.start()
-    with checked(leader, None, tmp_path / "never"):
-        application(leader, None, state="starting")
+    with checked(leader, "mail", tmp_path / "never"):
+        application(leader, "mail", state="starting")
         wait_until(lambda: other.status()["application"]["state"] == "runs", 20, "it understands the verdict")
-        with checked(other, None, tmp_path / "never") as job:
+        with checked(other, "mail", tmp_path / "never") as job:
             wait_until(lambda: other.ctl("transfer", other.id).code == 0, 30, "the previous release leads")
             job.running(seconds=20)
-            application(leader, None, state="starting", runs_on=other.id, starting=True)
+            application(leader, "mail", state="starting", runs_on=other.id, starting=True)

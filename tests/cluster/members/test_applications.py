@@ -10,7 +10,7 @@ import socket
 import subprocess
 
 import pytest
-from exec_jobs import LOST, Exec, announce, claims_expire, told_of
+from exec_jobs import LOST, Exec, announce, claims_expire, list_applications, told_of
 from harness import CALM, RAFTCTL, new_network, wait_until
 from maintenance import Command
 from needs import needs_namespaces
@@ -31,8 +31,8 @@ def _stack(make_cluster):
 @pytest.fixture(name="run_exec")
 def _run_exec(stack):
     """Starts an exec, and waits until the leader knows of it."""
-    def start(node, *command, options=()):
-        job = stack.enter_context(Exec(node, *(command or ("sleep", "1d")), options=options))
+    def start(node, *command, options=(), name=("--name", "app")):
+        job = stack.enter_context(Exec(node, *(command or ("sleep", "1d")), options=[*name, *options]))
         wait_until(lambda: job.process.poll() is not None or told_of(node)["exec"], 30, f"an exec is on n{node.id}")
         return job
     return start
@@ -63,7 +63,7 @@ def test_a_program_that_ends_runs_on_another_host(trio, run_exec, how):
     new.running(seconds=20)
     assert not old.commands()
     for node in trio:
-        wait_until(lambda: reason(node) == f"n{leader.id} handed over; its application {word}",
+        wait_until(lambda: reason(node) == f"n{leader.id} handed over; its application app {word}",
                    10, "the reason")
     healthy(trio)
 
@@ -100,8 +100,8 @@ def test_a_program_that_cannot_start_is_passed_over(trio, run_exec):
     wait_until(lambda: told_of(sound)["drained"], 10, "the leader knows that it is drained")
     old.signal(signal.SIGTERM)
     assert missing.wait() == 127
-    all_say(trio, 1, "degraded: 3 voters, tolerates 1 failure; the application is down: its program cannot be started "
-                     f"on n{broken.id}: No such file or directory. It runs nowhere: it failed")
+    all_say(trio, 1, "degraded: 3 voters, tolerates 1 failure; the application app is down: its program cannot be "
+                     f"started on n{broken.id}: No such file or directory. It runs nowhere: it failed")
     said = leader.run("health", text=True).stdout
     assert f"It waits on n{sound.id}, which is drained" in said
     assert re.search(rf"raftctl undrain on n{sound.id}\b", said)
@@ -109,18 +109,18 @@ def test_a_program_that_cannot_start_is_passed_over(trio, run_exec):
     new.running()
 
 
-@pytest.mark.parametrize("options", [(), ("--wait-timeout", "1h")])
+@pytest.mark.parametrize("options", [(), ("--name", "job", "--wait-timeout", "1h")])
 def test_a_job_runs_once(trio, run_exec, tmp_path, options):
     leader = leader_of(trio)
     command = ("sh", "-c", f"echo ran >>{tmp_path}/log; until [ -e {tmp_path}/end ]; do sleep 0.05; done")
-    first = run_exec(leader, *command, options=options)
+    first = run_exec(leader, *command, options=options, name=())
     first.running()
     for node in trio.others(leader):
-        run_exec(node, *command, options=options)
+        run_exec(node, *command, options=options, name=())
     (tmp_path / "end").touch()
     assert first.wait() == 0
     healthy(trio)
-    assert leader.status()["application"]["state"] == "finished"
+    assert leader.status()["application"]["state"] == "none"
     assert leader_of(trio) is leader and (tmp_path / "log").read_text() == "ran\n"
 
 
@@ -128,8 +128,9 @@ def test_a_job_runs_once(trio, run_exec, tmp_path, options):
 def test_it_follows_a_sidecar(trio, stack):
     leader = leader_of(trio)
     other = trio.others(leader)[-1]
-    own = announce(stack, leader)
-    announce(stack, other)
+    list_applications(trio, "app")
+    own = announce(stack, leader, "app")
+    announce(stack, other, "app")
     assert leader_of(trio) is leader
     own.close()
     wait_until(lambda: other.get("/v1/leader").obj["is_leader"], 20, "the other sidecar has a claim")
@@ -156,14 +157,15 @@ def test_only_a_local_sidecar_announces_itself(make_cluster, listen):
 
 def test_a_step_down_avoids_a_new_voter_without_the_sidecar(trio, stack):
     leader = leader_of(trio)
+    list_applications(trio, "app")
     for node in [leader, *trio.others(leader)]:
-        announce(stack, node)
+        announce(stack, node, "app")
     new = trio.add_node()
     leader.ok("add-server", new.id, new.address)
     for _ in range(7):
         done = leader_of(trio).ok("step-down")
         assert done["to"] != new.id and "warnings" not in done
-    assert "no sidecar waits on n4" in new.ok("transfer", new.id, "--stop-services")["warnings"][0]
+    assert "no instance of app waits on n4" in new.ok("transfer", new.id, "--stop-services")["warnings"][0]
 
 
 @pytest.mark.slow
@@ -183,7 +185,7 @@ def test_a_broken_link_leaves_the_program_running(make_cluster, run_exec):
         proxies[standby.id].cut(leader.id)
         wait_until(lambda: silence(leader, standby) > 14000 or not job.commands(), 40, "the link is long down")
         assert job.commands() == before
-        stack.enter_context(Exec(third, "sleep", "1d")).running(seconds=20)
+        stack.enter_context(Exec(third, "sleep", "1d", options=["--name", "app"])).running(seconds=20)
 
 
 def silence(leader, member):
@@ -200,7 +202,7 @@ def test_each_view_says_that_it_runs_nowhere(trio, run_exec):
     job = run_exec(waiting)
     words = (f"runs nowhere: it is missing on the leader, n{named.id}. "
              f"It waits on n{waiting.id}")
-    all_say(trio, 1, f"degraded: 3 voters, tolerates 1 failure; the application {words}")
+    all_say(trio, 1, f"degraded: 3 voters, tolerates 1 failure; the application app {words}")
     for node in trio:
         assert node.run("status", text=True).stdout.count(words) == 1
         assert node.get("/v1/overview").obj["status"]["application"]["state"] == "nowhere"
@@ -209,7 +211,7 @@ def test_each_view_says_that_it_runs_nowhere(trio, run_exec):
     named.ok("step-down")
     job.running(seconds=30)
     healthy(trio)
-    assert f"app       runs on n{waiting.id}\n" in named.run("status", text=True).stdout
+    assert f"app       app runs on n{waiting.id}\n" in named.run("status", text=True).stdout
     assert metrics(named)["raftd_application_down"] == 0
 
 
@@ -218,7 +220,7 @@ def test_the_views_show_a_program_that_keeps_failing(node, run_exec):
         assert run_exec(node, "false").wait() == 1
     run_exec(node).running()
     said = node.run("health", text=True).stdout
-    assert "the application is down: its program ended on n1: exit 1. It keeps failing on n1" in said
+    assert "the application app is down: its program ended on n1: exit 1. It keeps failing on n1" in said
 
 
 # ---- The program finishes ----
@@ -278,8 +280,8 @@ def test_sidecars_have_claims_during_a_slow_stop(slow, tmp_path):
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root, to become another user")
-@pytest.mark.parametrize("beside_root", [False, True])
-def test_a_program_without_rights_delays_none_with_rights(make_cluster, stack, run_exec, beside_root):
+@pytest.mark.parametrize("has_application", [False, True])
+def test_an_unprivileged_program_delays_no_application(make_cluster, stack, run_exec, has_application):
     cluster = make_cluster(3, options={**CALM, "raft.election_timeout": "2s"}).formed()
     leader = leader_of(cluster)
     heir = cluster.others(leader)[0]
@@ -288,18 +290,18 @@ def test_a_program_without_rights_delays_none_with_rights(make_cluster, stack, r
                                    options=["--grace", "1h"], prefix=as_nobody(),
                                    program=shutil.copy(RAFTCTL, cluster.dir)))
     job.said("deaf")
-    if beside_root:
+    if has_application:
         run_exec(leader).running()
         new = run_exec(heir)
     command = Command(heir, "step-down")
-    if beside_root:
+    if has_application:
         new.running(seconds=15)
     else:
         command.says("waiting until the program")
         claims_expire(3)
-    assert bool(job.commands()) != beside_root
+    assert bool(job.commands()) != has_application
     job.process.stdin.close()
-    assert job.wait() == LOST and ("[admin] group" in job.err) == beside_root
+    assert job.wait() == LOST and ("[cluster] applications" in job.err) == has_application
     command.ends()
 
 
@@ -322,8 +324,8 @@ def test_a_program_that_is_stopping_keeps_its_time(slow, tmp_path):
 def test_a_repeated_command_waits_for_the_program_too(slow, tmp_path, how):
     cluster, leader, job = slow()
     asker = cluster.others(leader)[0]
-    Command(asker, how, leader.id).says("waiting until the program").kill()
-    command = Command(asker, how, leader.id)
+    Command(asker, how, leader.id, "--stop-services").says("waiting until the program").kill()
+    command = Command(asker, how, leader.id, "--stop-services")
     claims_expire(11)
     (tmp_path / "end").touch()
     command.ends(0, "waiting until the program")

@@ -8,7 +8,7 @@ import sys
 
 import pytest
 import shipped
-from exec_jobs import Exec, announce, told_of
+from exec_jobs import Exec, announce, list_applications, told_of
 from harness import RAFTCTL, wait_until
 from maintenance import USUAL_PROOF, Command, add_check, holder, is_untouched, line, maintain
 from views import leader_of
@@ -42,8 +42,8 @@ class Service:
     Of the kind `checked`, it stays alive and never passes its check, for longer than the proof of `maintain`.
     """
 
-    def __init__(self, cluster, name, kind, is_named):
-        self.dir, self.name, self.kind, self.units = cluster.dir / name, name * is_named, kind, []
+    def __init__(self, cluster, name, kind):
+        self.dir, self.name, self.kind, self.units = cluster.dir / name, name, kind, []
         self.dir.mkdir()
         (self.dir / "starts").touch()
 
@@ -51,10 +51,9 @@ class Service:
         if self.kind == "sidecar":
             return sys.executable, "-Bc", SIDECAR, node.http, self.name
         if self.kind == "checked":
-            return RAFTCTL, "-s", node.sock, "exec", *["--name", self.name] * bool(self.name), *CHECKED
-        how = ["lock", self.name, "--ttl", "1m"] if self.kind == "lock" else ["exec"]
-        return RAFTCTL, "-s", node.sock, *how, *["--name", self.name] * bool(self.name and self.kind == "exec"), \
-            "--", "sh", "-c", PROGRAM
+            return RAFTCTL, "-s", node.sock, "exec", "--name", self.name, *CHECKED
+        how = ["lock", self.name, "--ttl", "1m"] if self.kind == "lock" else ["exec", "--name", self.name]
+        return RAFTCTL, "-s", node.sock, *how, "--", "sh", "-c", PROGRAM
 
     def start(self, node, version="good"):
         home, before = self.dir / str(node.id), told_of(node)["applications"] or 0
@@ -92,9 +91,14 @@ def _nodes(trio):
 
 @pytest.fixture(name="service")
 def _service(trio):
+    """Starts a service. A sidecar has to be listed, and so do the applications that were started before it."""
+    names = []
     with contextlib.ExitStack() as stack:
-        def start(nodes, name="web", kind="exec", is_named=True, version="good"):
-            made = stack.enter_context(contextlib.closing(Service(trio, name, kind, is_named)))
+        def start(nodes, name="web", kind="exec", version="good"):
+            names.append(name)
+            if kind == "sidecar":
+                list_applications(trio, ", ".join(names))
+            made = stack.enter_context(contextlib.closing(Service(trio, name, kind)))
             for node in nodes:
                 made.start(node, version)
             wait_until(made.starts, 30, f"{name} has started")
@@ -130,14 +134,13 @@ def test_a_bad_version_and_its_roll_back_in_each_order(nodes, service, kind, ord
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("kind, is_named, version, has_second", [
-    ("exec", False, "bad", False), ("sidecar", False, "bad", False), ("sidecar", True, "worse", False),
-    ("exec", True, "bad", True), ("sidecar", True, "bad", True), ("lock", True, "bad", False),
-    ("checked", True, "bad", False)])
-def test_a_bad_version_on_all_hosts_at_once(nodes, service, kind, is_named, version, has_second):
+@pytest.mark.parametrize("kind, version, has_second", [
+    ("exec", "bad", False), ("sidecar", "bad", False), ("sidecar", "worse", False), ("exec", "bad", True),
+    ("sidecar", "bad", True), ("lock", "bad", False), ("checked", "bad", False)])
+def test_a_bad_version_on_all_hosts_at_once(nodes, service, kind, version, has_second):
     if has_second:
         service(nodes, "mail")
-    web = service(nodes, kind=kind, is_named=is_named)
+    web = service(nodes, kind=kind)
     commands = [web.deploy(node, version) for node in nodes]
     assert sorted(statuses(commands)) == [0, 0, 125], [each.text for each in commands]
     sound = nodes[statuses(commands).index(125)]
@@ -205,7 +208,7 @@ def dry_run(node, *words):
 
 
 @pytest.mark.smoke
-def test_the_only_copy_with_a_name_waits_for_a_standby(nodes, service):
+def test_the_only_copy_waits_for_a_standby(nodes, service):
     leader, _, other = nodes
     service(nodes, "mail")
     web = service([leader])
@@ -222,23 +225,10 @@ def test_the_only_copy_with_a_name_waits_for_a_standby(nodes, service):
     wait_until(lambda: web.starts() == [(leader.id, "good"), (other.id, "good")], 30, "it has moved once")
 
 
-@pytest.mark.parametrize("step", ["maintain", "drain", "demote", "remove-server"])
-def test_each_step_warns_before_it_stops_the_only_copy_without_a_name(nodes, step, tmp_path):
-    leader = nodes[0]
-    words = [step, *[leader.id] * (step in ("demote", "remove-server"))]
-    with Exec(leader, "sh", "-c", f"trap '' TERM; touch {tmp_path}/runs; sleep 1d", options=["--grace", "1h"]) as job:
-        wait_until((tmp_path / "runs").exists, 30, "the trap is set")
-        assert dry_run(leader, *words) == {"unnamed": "warn"}
-        command = Command(leader, *words).says("would run nowhere")
-        assert job.commands()
-        command.kill()
-
-
 @pytest.mark.parametrize("kind", ["exec", "sidecar"])
-@pytest.mark.parametrize("is_named", [True, False])
-def test_each_step_warns_of_the_only_copy_also_if_its_member_does_not_lead(nodes, service, kind, is_named):
+def test_each_step_warns_of_the_only_copy_also_if_its_member_does_not_lead(nodes, service, kind):
     only, other, _ = nodes
-    service([only], kind=kind, is_named=is_named)
+    service([only], kind=kind)
     other.ok("transfer", other.id, "--stop-services")
     wait_until(lambda: [row["waits_on"] for row in only.status()["applications"]] == [[only.id]], 30, "it waits")
     for words in ["maintain"], ["drain"], ["demote", only.id], ["remove-server", only.id]:
@@ -248,6 +238,7 @@ def test_each_step_warns_of_the_only_copy_also_if_its_member_does_not_lead(nodes
 
 
 def test_a_removal_says_that_a_sidecar_stops_whose_standbys_have_just_gone(nodes):
+    list_applications(nodes[0].cluster, "web")
     with contextlib.ExitStack() as stack:
         streams = [announce(stack, node, "web") for node in nodes]
         for stream in streams[1:]:
@@ -267,24 +258,13 @@ def test_a_removal_names_each_application_that_may_stop(nodes, service):
     assert "first or second would run nowhere" in warning()
 
 
-def test_a_copy_without_rights_is_no_standby_for_root(nodes, service):
-    service(nodes[:1])
-    with contextlib.ExitStack() as stack:
-        announce(stack, nodes[1], "web")
-        for words in ["maintain"], ["drain"], ["demote", nodes[0].id], ["remove-server", nodes[0].id]:
-            assert dry_run(nodes[0], *words) == {"no_rights": "warn"}
-        Command(nodes[0], "transfer", nodes[1].id).ends(0, "no instance of web with privileges")
-
-
-@pytest.mark.parametrize("standby", ["none", "sound", "dead", "without rights"])
+@pytest.mark.parametrize("standby", ["none", "sound", "dead"])
 def test_a_step_down_warns_before_it_stops_the_only_copy(nodes, standby):
     with contextlib.ExitStack() as stack:
         job = stack.enter_context(Exec(nodes[0], "sh", "-c", "trap '' TERM; echo deaf >&2; sleep 1d",
                                        options=["--name", "web", "--grace", "1h"]))
         job.said("deaf")
-        if standby == "without rights":
-            announce(stack, nodes[1], "web")
-        elif standby != "none":
+        if standby != "none":
             stack.enter_context(Exec(nodes[1], "sleep", "1d", options=["--name", "web"]))
             wait_until(lambda: told_of(nodes[1])["exec"], 30, "the standby waits")
         if standby == "dead":
@@ -295,10 +275,9 @@ def test_a_step_down_warns_before_it_stops_the_only_copy(nodes, standby):
         command.kill()
 
 
-@pytest.mark.parametrize("is_named", [True, False])
-def test_an_application_that_fails_only_on_the_leader_keeps_no_follower(nodes, service, is_named):
-    web = service(nodes, is_named=is_named)
-    mail = service(nodes[:1], "mail", is_named=is_named, version="bad")
+def test_an_application_that_fails_only_on_the_leader_keeps_no_follower(nodes, service):
+    web = service(nodes)
+    mail = service(nodes[:1], "mail", version="bad")
     wait_until(lambda: len(mail.starts()) > 2, 30, "it keeps failing")
     maintain(nodes[1], "--wait-timeout", "10s", "--", "true").ends()
     assert len(web.starts()) == 1
@@ -320,7 +299,7 @@ def test_each_application_has_to_be_back(nodes, service):
 @pytest.mark.parametrize("lock", ["m", pytest.param(None, marks=pytest.mark.slow)])
 def test_the_limit_ends_the_wait_for_a_slow_stop_but_not_the_stop(nodes, lock, tmp_path):
     leader, other, _ = nodes
-    options = ["--grace", "1h", *["--ttl", "1h"] * bool(lock)]
+    options = ["--grace", "1h", *(["--ttl", "1h"] if lock else ["--name", "web"])]
     with Exec(leader, "sh", "-c", f"trap '' TERM; touch {tmp_path}/runs; sleep 1d", options=options, lock=lock) as job:
         wait_until((tmp_path / "runs").exists, 30, "the trap is set")
         with Exec(other, "sleep", "1d", options=options, lock=lock):
@@ -342,7 +321,7 @@ def test_two_voters_keep_their_checks_and_the_last_good_version(make_cluster):
     pair = make_cluster(2).formed()
     first = leader_of(pair)
     second, = pair.others(first)
-    with contextlib.closing(Service(pair, "web", "exec", True)) as web:
+    with contextlib.closing(Service(pair, "web", "exec")) as web:
         for node in (first, second):
             web.start(node)
         web.deploy(second, "bad").ends(125, "use --few-voters")

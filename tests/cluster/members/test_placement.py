@@ -7,14 +7,16 @@ import signal
 import subprocess
 
 import pytest
-from exec_jobs import Exec, announce, claims_expire, told_of
+from exec_jobs import Exec, announce, claims_expire, list_applications, open_stream, told_of
 from harness import CALM, wait_until
 from maintenance import Command
+from needs import needs_root
 from nobody import as_nobody
-from problems import await_end, await_problem, listed
+from problems import await_end, await_problem
 from restarted import BROKEN, SOUND, Unit
+from sites import stays_true
 from small_disk import put_data_on
-from views import leader_of
+from views import application, healthy, leader_of
 
 
 @pytest.fixture(name="stack")
@@ -25,9 +27,9 @@ def _stack(make_cluster):
 
 @pytest.fixture(name="unit")
 def _unit(stack):
-    def start(node, name, script=SOUND, is_named=True, options=()):
+    def start(node, name, script=SOUND, options=()):
         before = told_of(node)["applications"]
-        made = Unit(node, name, script, is_named, options)
+        made = Unit(node, name, script, options)
         stack.callback(made.stop)
         wait_until(lambda: node.id in made.starts() or told_of(node)["applications"] > before, 30, f"{name} is there")
         return made
@@ -39,15 +41,25 @@ def leader_first(cluster):
     return leader, *cluster.others(leader)
 
 
+def unprivileged(stack, node, *options):
+    """Starts an exec of the user nobody, and waits until the leader knows of it."""
+    job = stack.enter_context(Exec(node, "sleep", "1d", options=options, prefix=as_nobody()))
+    wait_until(lambda: told_of(node)["exec"], 30, f"an exec is on n{node.id}")
+    return job
+
+
+def verdicts(leader):
+    return {m["verdict"]["name"] for m in leader.status()["members"] if m["verdict"]}
+
+
 @pytest.mark.slow
-@pytest.mark.parametrize("is_named", [True, False])
-def test_a_new_leader_that_lacks_one_of_two_hands_over(trio, unit, is_named):
+def test_a_new_leader_that_lacks_one_of_two_hands_over(trio, unit):
     """After a silent leader, the voter with the lowest id stands first."""
     leader, first, second = leader_first(trio)
     for node in leader, first, second:
-        unit(node, "mail", is_named=is_named)
-    unit(leader, "billing", is_named=is_named).runs()
-    billing = unit(second, "billing", is_named=is_named)
+        unit(node, "mail")
+    unit(leader, "billing").runs()
+    billing = unit(second, "billing")
     wait_until(lambda: sum(m["applications"] or 0 for m in first.ok("members")["members"]) == 5, 30, "all are known")
     leader.pause()
     billing.runs(60)
@@ -57,22 +69,22 @@ def test_a_new_leader_that_lacks_one_of_two_hands_over(trio, unit, is_named):
 @pytest.mark.smoke
 def test_a_job_does_not_hide_a_stopped_service(trio, unit, stack, tmp_path):
     leader, _, other = leader_first(trio)
-    old, new = unit(leader, "web", is_named=False).runs(), unit(other, "web", is_named=False)
+    old, new = unit(leader, "web").runs(), unit(other, "web")
     stack.enter_context(Exec(leader, "sh", "-c", f"until [ -e {tmp_path}/end ]; do sleep 0.05; done")).running()
     old.stop()
     (tmp_path / "end").touch()
     new.runs()
 
 
-@pytest.mark.slow
-@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+@needs_root
 def test_a_forgotten_stream_does_not_hide_a_stopped_service(trio, stack):
     """Like a stream, the user of the service has no rights."""
     leader, _, other = leader_first(trio)
-    old = stack.enter_context(Exec(leader, "sleep", "1d", prefix=as_nobody()))
+    list_applications(trio, "app")
+    old = unprivileged(stack, leader, "--name", "app")
     old.running()
-    new = stack.enter_context(Exec(other, "sleep", "1d", prefix=as_nobody()))
-    announce(stack, leader)
+    new = unprivileged(stack, other, "--name", "app")
+    open_stream(stack, leader)
     old.signal(signal.SIGTERM)
     new.running(seconds=30)
 
@@ -81,11 +93,11 @@ def test_a_forgotten_stream_does_not_hide_a_stopped_service(trio, stack):
 def test_a_stream_with_its_name_does_not_hide_a_stopped_service(trio, stack, unit, stream_is_first):
     leader, _, other = leader_first(trio)
     if stream_is_first:
-        announce(stack, leader, "app")
+        open_stream(stack, leader, "app")
     old = stack.enter_context(Exec(leader, "sleep", "1d", options=["--name", "app"]))
     old.running()
     new = unit(other, "app")
-    announce(stack, leader, "app")
+    open_stream(stack, leader, "app")
     old.signal(signal.SIGTERM)
     new.runs()
     new.stop()
@@ -103,24 +115,24 @@ def test_a_named_service_that_ends_with_0_moves(trio, unit):
 @pytest.mark.slow
 def test_sidecars_that_crash_at_work_leave_it_to_the_third_host(trio, stack):
     first = leader_of(trio)
-    streams = {node: announce(stack, node) for node in leader_first(trio)}
+    list_applications(trio, "app")
+    streams = {node: announce(stack, node, "app") for node in leader_first(trio)}
     opened_ms = first.status()["process"]["uptime_ms"]
     wait_until(lambda: first.status()["process"]["uptime_ms"] > opened_ms + 12000, 30, "no stream is short", 1)
     leaders = [first]
     for _ in range(2):
         streams[leaders[-1]].close()
         wait_until(lambda: leader_of(trio) is not leaders[-1], 30, "the leadership moves")
-        announce(stack, leaders[-1])
+        announce(stack, leaders[-1], "app")
         leaders.append(leader_of(trio))
     assert set(leaders) == set(trio)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("is_named", [True, False])
-def test_a_bad_version_beside_a_sound_application_tries_each_voter_once(trio, unit, is_named):
+def test_a_bad_version_beside_a_sound_application_tries_each_voter_once(trio, unit):
     nodes = leader_first(trio)
-    billing = [unit(node, "billing", is_named=is_named) for node in nodes][0].runs()
-    mail = [unit(node, "mail", BROKEN, is_named) for node in nodes][0]
+    billing = [unit(node, "billing") for node in nodes][0].runs()
+    mail = [unit(node, "mail", BROKEN) for node in nodes][0]
     wait_until(lambda: len(set(mail.starts())) == 3, 90, "each voter has tried mail")
     before = len(mail.starts())
     wait_until(lambda: len(mail.starts()) > before + 12, 90, "mail fails again and again")
@@ -128,21 +140,20 @@ def test_a_bad_version_beside_a_sound_application_tries_each_voter_once(trio, un
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("is_named", [True, False])
-def test_a_follower_that_is_rolled_back_leads_next(trio, unit, is_named):
+def test_a_follower_that_is_rolled_back_leads_next(trio, unit):
     """It has failed last, so each other voter would be tried first."""
     def hosts():
         starts = units[1].starts()
         return [host for host, before in zip(starts, [0, *starts]) if host != before]
 
-    units = {node.id: unit(node, "web", BROKEN, is_named) for node in leader_first(trio)}
+    units = {node.id: unit(node, "web", BROKEN) for node in leader_first(trio)}
     wait_until(lambda: len(hosts()) >= 8, 150, "the pause is long")
     before = hosts()
     repaired = trio[before[-2]]
     wait_until(lambda: told_of(repaired)["applications"] and units[repaired.id].job.process.poll() is None, 30,
                "its copy waits")
     units[repaired.id].stop()
-    unit(repaired, "web", is_named=is_named).runs(90)
+    unit(repaired, "web").runs(90)
     assert hosts() == [*before, repaired.id]
 
 
@@ -150,9 +161,9 @@ def test_a_program_that_comes_during_a_hand_over_starts_once(trio, unit):
     """The claim of a balancer's check makes the hand-over wait."""
     leader, _, other = leader_first(trio)
     wait_until(lambda: leader.get("/health/leader").status == 200, 30, "the balancer has a claim")
-    early = unit(other, "web", is_named=False)
+    early = unit(other, "web")
     wait_until(lambda: leader.status()["state"] != "leader", 30, "the hand-over has begun")
-    unit(leader, "web", is_named=False)
+    unit(leader, "web")
     assert early.runs().starts() == [other.id]
 
 
@@ -191,7 +202,7 @@ def test_the_first_stop_by_a_check_moves_a_service_beside_another_one(trio, unit
 
 def test_a_drained_voter_that_wins_an_election_hands_over(trio, unit):
     leader, first, second = leader_first(trio)
-    units = [unit(node, "web", is_named=False) for node in (leader, first, second)]
+    units = [unit(node, "web") for node in (leader, first, second)]
     units[0].runs()
     first.ok("drain")
     trio.settled()
@@ -200,52 +211,51 @@ def test_a_drained_voter_that_wins_an_election_hands_over(trio, unit):
 
 
 @pytest.mark.slow
-def test_starts_and_stops_on_two_hosts_do_not_keep_the_cluster_electing(trio, stack):
-    """Without a pause, each stop would be followed by a start in the next term."""
-    def is_delayed(count):
-        old.signal(signal.SIGTERM)
-        old.wait()
-        states = [old.node.ok("status")["application"]["state"] for _ in range(count)]
-        return states == ["nowhere"] * count
+@needs_root
+def test_the_instances_of_a_listed_application_are_equal_whoever_runs_them(trio, unit, stack):
+    """A move back to the privileged instance would be due when that has waited for 10 s."""
+    def is_up_on(active):
+        waiting = sorted(node.id for node in trio.others(active))
+        for node in trio:
+            wait_until(lambda: sorted(application(node, "billing").get("record", {}).get("standbys", [])) == waiting,
+                       20, f"n{node.id} shows both standbys")
+            application(node, "billing", state="runs", down=False, runs_on=active.id)
+        healthy(trio)
 
-    nodes = leader_first(trio)[:2]
-    old = stack.enter_context(Exec(nodes[0], "sleep", "1d"))
-    for turn in range(1, 10):
-        old.running(seconds=90)
-        new = stack.enter_context(Exec(nodes[turn % 2], "sleep", "1d"))
-        wait_until(lambda: told_of(new.node)["applications"], 30, "the standby is there")
-        if is_delayed(5):
-            return
-        old = new
-    pytest.fail("each stop has moved the leadership at once")
+    first, *others = leader_first(trio)
+    list_applications(trio, "billing")
+    privileged = unit(first, "billing").runs()
+    jobs = {node: unprivileged(stack, node, "--name", "billing") for node in others}
+    is_up_on(first)
+    second = trio[first.ok("step-down")["to"]]
+    jobs[second].running()
+    is_up_on(second)
+    stays_true(lambda: jobs[second].process.poll() is None, 13, "the unprivileged instance runs")
+    assert verdicts(second) == {"no_better"} and privileged.starts() == [first.id]
 
 
-@pytest.mark.slow
-@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
-def test_a_name_of_an_unprivileged_user_on_one_voter_restarts_no_service(trio, unit, stack):
-    def uptime_ms():
-        return leader.status()["process"]["uptime_ms"]
-
-    leader, standby, _ = leader_first(trio)
-    billing = unit(leader, "billing").runs()
-    unit(standby, "billing")
-    stack.enter_context(Exec(standby, "sleep", "1d", options=["--name", "test"], prefix=as_nobody()))
-    wait_until(lambda: told_of(standby)["applications"] == 2, 30, "the leader knows of test")
-    began_ms = uptime_ms()
-    wait_until(lambda: len(billing.starts()) > 1 or uptime_ms() > began_ms + 15000, 60, "a move would be due", 0.5)
-    assert billing.starts() == [leader.id]
-    assert "[cluster] applications" in await_problem(leader, "application_down", "test", "warning")["advice"]
-    assert not listed(leader, severity="critical")
+@needs_root
+@pytest.mark.parametrize("options", [(), ("--name", "game")], ids=["unnamed", "named"])
+def test_without_a_list_an_unprivileged_exec_neither_moves_nor_holds_the_leadership(trio, stack, options):
+    leader, follower, _ = leader_first(trio)
+    job = unprivileged(stack, follower, *options)
+    stays_true(lambda: verdicts(leader) == {"no_better"}, 1, "the leader has no reason to move")
+    leader.ok("transfer", follower.id)
+    job.running()
+    wait_until(lambda: verdicts(follower) == {"no_better"}, 20, "no voter lacks anything")
+    assert not any(node.status()["applications"] for node in trio)
+    assert "warnings" not in follower.ok("step-down")
 
 
 @pytest.mark.problem("application_name_shared")
-@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+@needs_root
 def test_another_user_with_its_name_does_not_hide_the_end_of_a_service(trio, stack):
     def start(node, uid):
         words = ["setpriv", f"--reuid={uid}", f"--regid={uid}", "--clear-groups"]
         return stack.enter_context(Exec(node, "sleep", "1d", options=["--name", "billing"], prefix=words))
 
     leader, standby, third = leader_first(trio)
+    list_applications(trio, "billing")
     service = start(leader, 65533)
     program = service.running()[0]
     successor = start(standby, 65533)

@@ -47,7 +47,7 @@ def wait_for_successor(leader):
 
 @contextlib.contextmanager
 def execs(leader):
-    """raftctl exec on each node. The leader's comes first, because the leadership would follow an earlier one."""
+    """raftctl exec on each node."""
     with contextlib.ExitStack() as stack:
         stack.enter_context(Exec(leader, "sleep", "1d")).running(seconds=20)
         for node in leader.cluster.others(leader):

@@ -17,8 +17,8 @@ def _trio(make_cluster):
 @pytest.fixture(name="run_exec")
 def _run_exec(make_cluster):
     """Starts an exec, and waits until all members know of it."""
-    def start(node):
-        job = stack.enter_context(Exec(node, "sleep", "1d"))
+    def start(node, options=("--name", "app")):
+        job = stack.enter_context(Exec(node, "sleep", "1d", options=options))
         until_known(node, "exec", True)
         return job
     with contextlib.ExitStack() as stack:
@@ -33,8 +33,8 @@ def until_known(node, field, value):
 
 HAND_OVERS = {
     "step-down": lambda leader: leader.ok("step-down"),
-    "demote": lambda leader: leader.ok("demote", leader.id),
-    "remove-server": lambda leader: leader.ok("remove-server", leader.id),
+    "demote": lambda leader: leader.ok("demote", leader.id, "--stop-services"),
+    "remove-server": lambda leader: leader.ok("remove-server", leader.id, "--stop-services"),
     "stop": lambda leader: leader.stop(),
 }
 
@@ -96,7 +96,8 @@ def test_a_hand_over_warns_if_no_other_exec_waits(trio, run_exec, how):
     leader = leader_of(trio)
     run_exec(leader).running(seconds=30)
     answer = HAND_OVERS[how](leader)
-    assert "no raftctl exec waits on n" in (" ".join(answer["warnings"]) if answer else leader.log_text())
+    name = "the application" if how == "remove-server" else "app"  # the name has left with its only member
+    assert f"no instance of {name} waits on n" in (" ".join(answer["warnings"]) if answer else leader.log_text())
 
 
 def test_a_transfer_warns_once_and_before_it_acts(trio, run_exec):
@@ -104,10 +105,10 @@ def test_a_transfer_warns_once_and_before_it_acts(trio, run_exec):
     target, dead = trio.others(leader)
     run_exec(leader).running(seconds=30)
     dead.kill()
-    refused = leader.run("transfer", dead.id, text=True)
-    assert refused.returncode and refused.stderr.startswith("raftctl: transfer: no raftctl exec waits on n")
-    done = leader.run("transfer", target.id, text=True)
-    assert done.returncode == 0 and done.stderr.count("no raftctl exec waits on n") == 1
+    refused = leader.run("transfer", dead.id, "--stop-services", text=True)
+    assert refused.returncode and refused.stderr.startswith("raftctl: transfer: no instance of app waits on n")
+    done = leader.run("transfer", target.id, "--stop-services", text=True)
+    assert done.returncode == 0 and done.stderr.count("no instance of app waits on n") == 1
 
 
 def test_a_step_down_avoids_the_member_that_asks(trio):
@@ -118,9 +119,10 @@ def test_a_step_down_avoids_the_member_that_asks(trio):
 
 
 def test_if_leader_moves_only_the_own_leadership(trio, run_exec):
+    """At a shutdown, --unless-exec leaves a program the time of its unit, even if it is no application."""
     leader = leader_of(trio)
     follower = trio.others(leader)[0]
-    job = run_exec(leader)
+    job = run_exec(leader, options=())
     term = leader.ok("leader")["term"]
     assert follower.run("step-down", "--if-leader", text=True).stdout == "nothing has moved: this node does not lead\n"
     assert leader.ok("step-down", "--if-leader", "--unless-exec")["to"] is None

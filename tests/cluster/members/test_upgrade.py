@@ -3,10 +3,11 @@
 The previous release is built from the history of the repository. An upgrade restarts one node after the other under
 load, and a downgrade does the same. No request may fail, and no write may be lost.
 """
+import contextlib
 
 import pytest
 from certs import Certs
-from exec_jobs import Exec, claims_expire
+from exec_jobs import Exec, announce, claims_expire
 from far_behind import bench, longest_log, write_until
 from harness import BUILD, CALM, RAFTCTL, wait_until
 from load import Load
@@ -15,6 +16,7 @@ from offline import check, data_of, recover, write
 from release_files import VERSION
 from releases import PREVIOUS, change_to, roll, use_build
 from slow_links import Writers
+from views import application
 
 pytestmark = pytest.mark.upgrade
 
@@ -201,6 +203,30 @@ def test_large_values(make_cluster, old, leads):
     states = cluster.settled()
     assert len({s["digest"]["value"] for s in states}) == 1
     assert cluster.leader() is first
+
+
+@pytest.mark.parametrize("kind", ["exec", "sidecar"])
+@pytest.mark.parametrize("leads", ["the old one leads", "the new one leads"])
+def test_a_listed_application_fails_over_to_the_other_version(make_cluster, old, leads, kind):
+    def start(node):
+        if kind == "sidecar":
+            return announce(stack, node, "billing").close
+        return stack.enter_context(Exec(node, "sleep", "1d", options=("--name", "billing"),
+                                        program=node.build / RAFTCTL.relative_to(BUILD))).process.kill
+
+    cluster = make_cluster(3, options={**CALM, "raft.election_timeout": "2s", "cluster.applications": "billing"})
+    first, second, _ = cluster
+    use_build([first if leads == "the old one leads" else second], old)
+    cluster.formed()
+    first.ok("transfer", first.id)
+    with contextlib.ExitStack() as stack:
+        end = start(first)
+        start(second)
+        for node in cluster:
+            application(node, "billing", state="runs", runs_on=first.id, waits_on=[second.id])
+        end()
+        for node in cluster:
+            application(node, "billing", state="runs", runs_on=second.id)
 
 
 @pytest.mark.parametrize("away", ["an old one was away", "a new one was away"])

@@ -277,6 +277,19 @@ def test_an_application_does_not_wait_on_a_member_that_is_off(make_cluster, tmp_
         assert f"n{third.id}" not in application(second, "billing", waits_on=[second.id])["summary"]
 
 
+def test_a_program_that_fails_at_each_start_keeps_the_cluster_degraded(make_cluster, tmp_path):
+    """Its restarted exec waits on the leader during each handover, which is no sign of life."""
+    def statuses():
+        return {node.status()["health"]["status"] for node in service.nodes}
+
+    with contextlib.ExitStack() as stack:
+        service = Service("exec", make_cluster, stack, tmp_path)
+        units = [service.start(node, script="exit 3") for node in service.form()]
+        wait_until(lambda: len(set(units[0].starts())) == 3 and statuses() == {"degraded"}, 30, "it fails everywhere")
+        stays_true(lambda: "healthy" not in statuses(), 10, "no member says healthy")
+        assert "exit 3" in await_problem(service.nodes[0], service.down, "billing", "critical")["summary"]
+
+
 def test_an_unlisted_application_that_loses_its_claim_in_a_stall_is_down(make_cluster):
     cluster = make_cluster(3, options={"raft.election_timeout": "2s"}).formed()
     first = leader_of(cluster)
@@ -288,20 +301,6 @@ def test_an_unlisted_application_that_loses_its_claim_in_a_stall_is_down(make_cl
         first.resume()
     for node in cluster:
         await_problem(node, "application_down", "billing", "critical", seconds=30)
-
-
-def test_a_sidecar_that_is_soon_stopped_on_all_hosts_is_not_down(make_cluster):
-    cluster = make_cluster(3, options=CALM).formed()
-    first = leader_of(cluster)
-    second = cluster.others(first)[0]
-    with contextlib.ExitStack() as stack:
-        sidecars = [announce(stack, node, "billing") for node in (first, second)]
-        application(first, "billing", runs_on=first.id, waits_on=[second.id])
-        sidecars[0].close()
-        application(second, "billing", runs_on=second.id)
-        sidecars[1].close()
-        wait_until(lambda: second.status()["applications"][0]["record"]["state"] == "stopped", 20, "it is stopped")
-        assert second.status()["health"]["status"] == "healthy"
 
 
 def test_history_and_status_agree_on_a_killed_sidecar(make_cluster, tmp_path):

@@ -9,7 +9,7 @@ from maintenance import USUAL_PROOF, maintain
 from problems import await_problem, codes, listed, past, watched
 from restarted import Unit
 from sites import stays_true
-from views import all_agree, healthy, verdict
+from views import all_agree, application, healthy, verdict
 
 
 def uptime_ms(node):
@@ -132,3 +132,30 @@ def test_an_application_says_that_it_waits_for_the_stop_of_another_one(make_clus
         wait_until(lambda: f"until mail has stopped on n{leader.id}" in await_problem(
             standby, "application_down", "billing", "critical")["summary"], 30, "the problem names the other one")
         assert not mail.commands()
+
+
+@pytest.mark.slow
+def test_an_application_that_keeps_failing_names_the_slow_program_on_each_member(make_cluster):
+    def is_explained(node):
+        return any(f"It waits on n{leader.id}" in each["summary"] and "raftctl lock" in each["advice"] and
+                   f"until billing has stopped on n{leader.id}" in each["summary"]
+                   for each in listed(node, "application_down", "mail"))
+
+    def start(node, name, script="exec sleep 1d"):
+        return stack.enter_context(Exec(node, "sh", "-c", script, options=["--name", name, "--grace", "1h"]))
+
+    cluster = make_cluster(3, options=CALM).formed()
+    leader = cluster.leader()
+    standby = cluster.others(leader)[0]
+    with contextlib.ExitStack() as stack:
+        start(leader, "billing", "trap '' TERM; echo runs >&2; sleep 1d").said("runs\n")
+        for _ in range(2):
+            assert start(leader, "mail", "exit 3").wait() == 3
+        for name in "billing", "mail":
+            start(standby, name)
+            application(leader, name, waits_on=[standby.id])
+        leader.ok("step-down", "--no-wait", timeout="5m")
+        application(leader, "billing", state="moving")
+        start(leader, "mail")
+        for node in cluster:
+            wait_until(lambda: is_explained(node), 30, f"n{node.id} explains the outage", poll_s=0.2)

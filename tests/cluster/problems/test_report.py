@@ -79,9 +79,10 @@ def test_a_report_has_a_day_with_the_failed_check_and_the_crash(node):
 def test_a_report_names_the_units_of_privileged_applications(node):
     with cgroups.Group() as top, cgroups.Group(top, "billing.service") as ours, \
             cgroups.Group(top, "game.service") as guest, \
-            Exec(node, "sleep", "600", options=["--name", "billing"], prefix=ours.command()), \
-            Exec(node, "sleep", "600", options=["--name", "game"], prefix=guest.command(*as_nobody())):
-        wait_until(lambda: len(node.status()["applications"]) == 2, 30, "both are connected")
+            Exec(node, "sleep", "600", options=["--name", "billing"], prefix=ours.command()) as billing, \
+            Exec(node, "sleep", "600", options=["--name", "game"], prefix=guest.command(*as_nobody())) as game:
+        billing.running()
+        game.running()
         done, sections = report(node)
         assert "add --unit" not in report(node, "--unit", "billing", node.dir / "second")[0].stderr
     assert section(sections, "units of privileged applications") == "billing.service"

@@ -2,14 +2,16 @@
 import contextlib
 
 import pytest
-from exec_jobs import announce
+from exec_jobs import Exec, announce, open_stream
 from harness import CALM, wait_until
 from lock_jobs import finish, holding, waiting
+from needs import needs_root
+from nobody import as_nobody
 from problems import await_end, await_problem, codes, listed
 from restarted import Unit
 from sites import stays_true
 from timers import clock_at
-from views import leader_of, metrics, verdict
+from views import application, leader_of, metrics, verdict
 
 pytestmark = pytest.mark.slow
 QUICK = {**CALM, "raft.election_timeout": "2s", "raft.heartbeat_interval": "400ms"}
@@ -129,19 +131,54 @@ def test_a_listed_application_has_to_run_and_needs_a_standby(make_cluster, stack
     assert codes(nodes[1]) == ["application_no_standby"]
 
 
-def test_services_on_one_member_and_names_without_rights_get_no_warning(make_cluster, stack, start, tmp_path):
+@needs_root
+@pytest.mark.problem("application_unlisted")
+def test_programs_have_no_failover_until_the_advised_line_is_added(make_cluster, stack):
+    """The line has to name web, too, which is an application only as long as there is no list."""
+    leader, standby, third = nodes = trio_of(make_cluster)
+    billing, unnamed = {}, {}
+    for node in leader, standby:
+        unit(stack, node, "web")
+        until_it_runs(leader, nodes.index(node))
+        billing[node] = stack.enter_context(Exec(node, "sleep", "1d", options=["--name", "billing"],
+                                                 prefix=as_nobody()))
+        open_stream(stack, node, "mail")
+        unnamed[node] = open_stream(stack, node)
+    stack.enter_context(Exec(leader, "sleep", "1d", prefix=as_nobody())).running()  # a job causes no warning
+    billing[leader].said("the leadership does not follow billing")
+    hosts = ", ".join(sorted(f"n{node.id}" for node in (leader, standby)))
+    summaries = {f"the leadership does not follow {what} on {hosts}, because [cluster] applications does not list it"
+                 for what in ("billing", "mail", "a sidecar without a name")}
+    wait_until(lambda: {problem["summary"] for problem in listed(third, severity="warning")} == summaries, 30,
+               "each program has its warning")
+    assert verdict(third)[0] == 0
+    advice = {problem["subject"]: problem["advice"] for problem in listed(third, "application_unlisted")}
+    line, = {text.partition("in each raftd.conf, and reload: ")[2] for text in advice.values()}
+
+    assert "?application&name=sidecar" in advice[None]
+    for node, stream in unnamed.items():
+        stream.close()
+        open_stream(stack, node, "sidecar")
+    for node in nodes:
+        node.conf.write_text(node.conf.read_text().replace("[cluster]\n", f"[cluster]\n{line}\n"))
+        node.ok("reload")
+    for name in "web", "billing", "mail", "sidecar":
+        application(third, name, runs_on=leader.id, waits_on=[standby.id])
+    wait_until(lambda: not any(map(codes, nodes)), 30, "the lists are empty")
+    billing[leader].process.kill()
+    billing[standby].running(seconds=30)
+
+
+def test_services_on_one_member_get_no_warning(make_cluster, stack, start, tmp_path):
     (tmp_path / "m.conf").write_text("")
     (tmp_path / "m.conf").chmod(0o644)
     one = make_cluster(1, options={**QUICK, "cluster.applications": "billing", "cluster.locks": "m"}).formed()[1]
     unit(stack, one, "billing").runs()
     holding(start(one, "--config", tmp_path / "m.conf"))
-    nodes = trio_of(make_cluster)
-    announce(stack, nodes[0], "anybody")
-    standby = announce(stack, nodes[1], "anybody")
-    until_it_runs(nodes[0], 1)
-    standby.close()
+    without_list = make_cluster(1, options=QUICK).formed()[1]
+    open_stream(stack, without_list, "mail")
     wait_until(lambda: not codes(one), 30, "the services are up")
-    stays_true(lambda: not any(map(codes, [one, *nodes])), 7, "the lists are empty")
+    stays_true(lambda: not any(map(codes, [one, without_list])), 7, "the lists are empty")
 
 
 # ---- Locks ----

@@ -71,6 +71,8 @@ class Cluster:
     def install(self, host: Host) -> None:
         installer.install(host)
         open_api_port(host)
+        if names := [kind.unit.removesuffix(".service") for kind in self.kinds.values() if kind.follows_leader]:
+            host.list_applications(*names)
         for kind in self.kinds.values():
             if host in kind.hosts:
                 kind.install(host)

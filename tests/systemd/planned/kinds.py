@@ -46,6 +46,7 @@ class Kind:
     view = ""             # a command that prints where raftd sees the application
     queue = ""            # the prefix of its keys, of which each host has one
     needs_its_member = True
+    follows_leader = False  # so [cluster] applications lists the name of its unit
 
     def __init__(self, hosts: Hosts) -> None:
         self.hosts = hosts
@@ -104,7 +105,7 @@ class Store(Server):
 
 class Exec(Server):
     name, unit, view = "exec", "leader-app.service", "raftctl leader"
-    port = 7002
+    port, follows_leader = 7002, True
 
     def install(self, host: Host) -> None:
         write(host, {self.unit: leader_app(host, f"{SERVER} exec {self.port}")})
@@ -121,11 +122,9 @@ class Sidecar(Exec):
     port = 7003
 
     def install(self, host: Host) -> None:
-        """It has a name if the example of the installed release has one."""
-        line = "Environment=RAFTD_APPLICATION=%N\n"
-        name = line if line in (host.root / DOCUMENTS / "examples" / self.unit).read_text() else ""
         write(host, {self.unit: "[Unit]\nStartLimitIntervalSec=0\n[Service]\nRestart=always\nRestartSec=1\n"
-                                f"{name}User=nobody\nExecStart={SERVER} sidecar {self.port}\n{ENABLED}"})
+                                "Environment=RAFTD_APPLICATION=%N\n"
+                                f"User=nobody\nExecStart={SERVER} sidecar {self.port}\n{ENABLED}"})
 
     def has_standbys(self, hosts: Hosts) -> bool:
         """The unit is active before the program has announced itself."""

@@ -46,8 +46,7 @@ def announce() -> Any:
     """Starts the example of a sidecar, and returns it."""
     sys.path.append("/usr/share/doc/raftd/examples")
     from sidecar import Sidecar
-    name = os.environ.get("RAFTD_APPLICATION")
-    claim = Sidecar(name=name) if name else Sidecar()
+    claim = Sidecar(name=os.environ["RAFTD_APPLICATION"])
     claim.start()
     return claim
 

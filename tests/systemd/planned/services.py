@@ -17,7 +17,6 @@ class Service(Kind):
     way: str
     has_check = False
     is_listed = False
-    has_rights = True
 
     def __init__(self, hosts: Hosts, name: str, port: int) -> None:
         super().__init__(hosts)
@@ -49,6 +48,7 @@ class Service(Kind):
 
 class Exec(Service):
     way, has_check = "exec --name --check", True
+    follows_leader = is_listed = True
 
     def install(self, host: Host) -> None:
         super().install(host)
@@ -57,7 +57,8 @@ class Exec(Service):
 
 
 class Sidecar(Service):
-    way, has_rights = "a named sidecar", False
+    way = "a named sidecar"
+    follows_leader = is_listed = True
 
     def install(self, host: Host) -> None:
         super().install(host)

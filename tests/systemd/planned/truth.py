@@ -90,10 +90,10 @@ def after_a_move(trouble: str) -> Callable[[Judge, Places], contextlib.AbstractC
 
 @contextlib.contextmanager
 def stopped(judge: Judge, places: Places) -> Iterator[None]:
-    """A stop on all hosts is only a warning, unless the service is listed. A name without rights gets none."""
+    """A stop on all hosts is only a warning, unless the service is listed."""
     cells = [cell for cell, hosts in places if len(hosts) == len(judge.cluster.members) and not cell.service.is_listed]
     for cell in cells:
-        cell.excused_until, cell.is_stopped = math.inf, cell.service.has_rights
+        cell.excused_until, cell.is_stopped = math.inf, True
     on_their_hosts(places, "stop")
     yield
     for cell in cells:

@@ -294,11 +294,10 @@ function instanceName(record, id) {
   return memberName(id) + (text ? ` [${printable(text)}]` : "");
 }
 
-function applicationState({state, down, finishes, record}) {
+function applicationState({state, down, record}) {
   const text = {nowhere: "runs nowhere", failing: "keeps failing"}[state] ?? state;
-  if (down) return [state === "runs" ? "restarted" : text, "alarm strong bad"];
+  if (down) return [state !== "runs" ? text : record?.member ? "restarted" : "waits", "alarm strong bad"];
   if (!state) return ["unknown", "dot muted"];
-  if (state === "finished") return finishes > 1 ? [`finished ${number(finishes)} times`, "dot warn"] : [text, "dot muted"];
   return state !== "runs" ? [text, "dot warn"] : !record || record.state === "up" ? [text, "dot good"]
        : [record.state === "proving" ? "restarted" : record.state, "dot warn"];
 }
@@ -311,7 +310,7 @@ function drawApplications({status: {applications = [], members}}) {
   const loss = ({member, cause, age_ms}) => `${memberName(member)}: ${LOSSES[cause]} ${duration(age_ms)} ago`;
   $("application-list").hidden = !applications.length;
   table("applications", applications, app => app.label, app => [
-    [app.label, app.name ? "strong" : "muted"],
+    [app.label, "strong"],
     [...applicationState(app), app.summary],
     [app.runs_on && instanceName(app.record, app.runs_on)],
     [duration(app.age_ms)],

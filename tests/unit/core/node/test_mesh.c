@@ -354,7 +354,8 @@ static void a_leader_does_not_give_way_to_a_low_disk(void **state)
 static void start_exec(struct rig *g, raft_id id)
 {
     node_set_drained(g->nodes[id], false);
-    node_application_begin(g->nodes[id], &(struct application){.is_exec = true});
+    node_application_begin(
+        g->nodes[id], &(struct application){.is_exec = true, .is_privileged = true, .name = "a"});
     g->woken[id] = true;
 }
 
@@ -404,11 +405,16 @@ static void nor_does_it_go_to_a_host_on_which_that_fails(void **state)
 {
     struct rig *g = meshed(state, 3, 3);
     const raft_term term = rig_view(g, 1).term;
-    struct application sidecar = {0};
+    struct application sidecar = {.name = "b"};
+    static const struct application_list list = {
+        .is_configured = true, .count = 2, .names = {"a", "b"}};
 
+    for (raft_id id = 1; id <= 3; id++) {
+        node_set_expected_apps(g->nodes[id], &list);
+    }
     start_exec(g, 1);
     start_exec(g, 3);
-    node_application_begin(g->nodes[1], &(struct application){0});
+    node_application_begin(g->nodes[1], &(struct application){.name = "b"});
     node_application_begin(g->nodes[3], &sidecar);
     node_application_end(g->nodes[3], &sidecar, APPLICATION_STOPPED);
     node_application_begin(g->nodes[3], &sidecar);
@@ -422,12 +428,13 @@ static void nor_does_it_go_to_a_host_on_which_that_fails(void **state)
 static void a_lost_application_takes_a_detour(void **state)
 {
     struct rig *g = meshed(state, 3, 3);
-    struct application second = {.is_exec = true};
+    struct application second = {.is_exec = true, .is_privileged = true, .name = "b"},
+                       standby = second;
 
     start_exec(g, 1);
     node_application_begin(g->nodes[1], &second);
     start_exec(g, 2);
-    start_exec(g, 2);
+    node_application_begin(g->nodes[2], &standby);
     rig_run(g, 100);
     block(g, 1, 2);
     node_application_end(g->nodes[1], &second, APPLICATION_STOPPED);

@@ -254,7 +254,7 @@ static void the_sites_choose_the_learner(void **state)
 
 static void start_instance(struct rig *g, raft_id id, struct application *app)
 {
-    *app = (struct application){.is_exec = true, .name = "billing"};
+    *app = (struct application){.is_exec = true, .is_privileged = true, .name = "billing"};
     assert_int_equal(node_application_begin(g->nodes[id], app), 0);
 }
 

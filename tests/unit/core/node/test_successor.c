@@ -207,32 +207,32 @@ static void a_holder_gets_nearly_whole_claims(void **state)
     }
 }
 
-/* The holder is on node 1. Only the name "a" counts. Another application of that name is on a node,
- * and stops quickly if that is the leader. */
-static void a_hand_over_waits_for_the_first_rank(void **state)
+/* Node 1 hands over. A privileged user runs the application "a" on node 2, if there is one. */
+static void a_hand_over_waits_for_applications_and_privileged_users(void **state)
 {
-    static const struct application_list only_a = {
-        .is_configured = true, .count = 1, .names = {"a"}};
+    static const struct application_list list = {
+        .is_configured = true, .count = 2, .names = {"a", "b"}};
     static const struct {
         const char *name;
-        enum application_rank rank, other;
-        raft_id other_on;
-        bool is_outranked;
+        bool is_privileged, has_list, has_application, gets_grace;
     } table[] = {
-        {"a", APPLICATION_OTHER, APPLICATION_TRUSTED, 1, true},
-        {"a", APPLICATION_OTHER, APPLICATION_TRUSTED, 2, true},
-        {"a", APPLICATION_OTHER, APPLICATION_TRUSTED, 3, false},
-        {"a", APPLICATION_OTHER, APPLICATION_OTHER, 1, false},
-        {"a", APPLICATION_TRUSTED, APPLICATION_TRUSTED, 1, false},
-        {"b", APPLICATION_TRUSTED, APPLICATION_OTHER, 1, true},
-        {"b", APPLICATION_OTHER, APPLICATION_OTHER, 3, false},
+        {"b", .has_list = true, .has_application = true, .gets_grace = true},
+        {"c", .has_list = true, .has_application = true, .gets_grace = false},
+        {"c", .has_list = true, .gets_grace = false},
+        {"c", true, .has_list = true, .has_application = true, .gets_grace = true},
+        {"", true, .has_application = true, .gets_grace = true},
+        {"a", .has_application = true, .gets_grace = false},
+        {"", .has_application = true, .gets_grace = false},
+        {"a", .gets_grace = true},
+        {"", .gets_grace = true},
     };
     const struct peer_change c = change_of(PEER_CHANGE_TRANSFER, 2);
 
     for (size_t i = 0; i < sizeof table / sizeof *table; i++) {
-        struct application own = {.is_exec = true, .rank = table[i].rank, .name = table[i].name};
-        struct application other = {.is_exec = true, .rank = table[i].other, .name = "a"};
-        const bool has_rights = own.rank == APPLICATION_TRUSTED;
+        struct application own = {
+            .is_exec = true, .is_privileged = table[i].is_privileged, .name = table[i].name};
+        struct application other = {
+            .is_exec = true, .is_privileged = true, .name = table[i].has_application ? "a" : ""};
         static struct rig rig;
         struct rig *g = &rig;
 
@@ -240,43 +240,20 @@ static void a_hand_over_waits_for_the_first_rank(void **state)
         rig_grow(g, 3, 3);
         for (raft_id id = 1; id <= g->count; id++) {
             node_set_drained(g->nodes[id], false);
-            node_set_expected_apps(g->nodes[id], &only_a);
+            node_set_expected_apps(g->nodes[id],
+                                   table[i].has_list ? &list : &(struct application_list){});
             g->woken[id] = true;
         }
         assert_int_equal(node_application_begin(g->nodes[1], &own), 0);
-        assert_int_equal(node_application_begin(g->nodes[table[i].other_on], &other), 0);
+        assert_int_equal(node_application_begin(g->nodes[2], &other), 0);
         node_set_holder_grace(g->nodes[1], 20000);
         node_record_issued_claim(g->nodes[1]);
         rig_change(g, 1, 900, &c, 10000);
-        rig_run(g, 50);
-        assert_false(node_holder_is_outranked(g->nodes[1], &own, has_rights));
-        rig_run(g, 400);
-        if (table[i].other_on == 1) {
-            node_application_end(g->nodes[1], &other, APPLICATION_STOPPED);
-        }
-        assert_int_equal(node_holder_is_outranked(g->nodes[1], &own, has_rights),
-                         table[i].is_outranked);
+        rig_run(g, 450);
+        assert_int_equal(node_handover_skips_grace(g->nodes[1], &own), !table[i].gets_grace);
+        assert_int_equal(node_application_gets_grace(g->nodes[1], &own), table[i].gets_grace);
         rig_done(g);
     }
-}
-
-static void a_stray_outranks_no_program(void **state)
-{
-    struct rig *g = begin_to_stop(state, 2000, 90000);
-    struct application own = {.is_exec = true, .rank = APPLICATION_OTHER, .name = "a"};
-    struct application stray = {.is_exec = true, .rank = APPLICATION_TRUSTED}, second = stray;
-    struct raft_view view;
-
-    raft_view_get(node_raft(g->nodes[1]), &view);
-    node_set_drained(g->nodes[1], false);
-    node_set_drained(g->nodes[view.transfer_target], false);
-    assert_int_equal(node_application_begin(g->nodes[1], &own), 0);
-    assert_int_equal(node_application_begin(g->nodes[view.transfer_target], &stray), 0);
-    rig_run(g, 500);
-    assert_false(node_holder_is_outranked(g->nodes[1], &own, false));
-    assert_int_equal(node_application_begin(g->nodes[1], &second), 0);
-    rig_run(g, 500);
-    assert_true(node_holder_is_outranked(g->nodes[1], &own, false));
 }
 
 static void another_change_waits_for_that_program_too(void **state)
@@ -449,8 +426,7 @@ int main(void)
         rig_test(a_copy_that_has_waited_gets_its_time_after_a_failed_hand_over),
         rig_test(sidecars_work_during_a_slow_stop),
         rig_test(a_holder_gets_nearly_whole_claims),
-        cmocka_unit_test(a_hand_over_waits_for_the_first_rank),
-        rig_test(a_stray_outranks_no_program),
+        cmocka_unit_test(a_hand_over_waits_for_applications_and_privileged_users),
         rig_test(another_change_waits_for_that_program_too),
         rig_test(a_timeout_cuts_the_grace_short),
         rig_test(a_stop_of_raftd_cuts_it_short),

@@ -21,6 +21,7 @@ static struct {
     uint32_t alarms; /* looks in which the service was critical */
     struct application copies[NODES + 1];
     uint32_t pids;
+    struct application_list applications;
     struct application_list listed; /* locks */
     uint64_t renewed;               /* this lease, through node 1; 0: none */
     uint64_t waiting;               /* this one, too */
@@ -63,6 +64,23 @@ static inline void look_on_all(void)
     }
 }
 
+/* Lets an exec report its state. One that waits gets no claim during a handover. */
+static inline void report_state(raft_id id, struct application *copy)
+{
+    struct node *n = w.rig->nodes[id];
+
+    if (w.rig->dead[id] || !copy->is_connected || !copy->is_exec) {
+        return;
+    }
+    copy->has_claim = rig_view(w.rig, id).state == RAFT_LEADER &&
+                      (copy->has_claim || !rig_view(w.rig, id).transfer_target);
+    node_application_set_facts(n, copy,
+                               (struct instance_facts){.state = !copy->has_claim ? INSTANCE_WAITING
+                                                                : copy->is_starting
+                                                                    ? INSTANCE_STARTING
+                                                                    : INSTANCE_UP});
+}
+
 static inline void run(mono_ms duration)
 {
     for (mono_ms passed = 0; passed < duration; passed += STEP_MS) {
@@ -72,6 +90,9 @@ static inline void run(mono_ms duration)
         }
         if (w.waiting && passed % 1000 == 0) {
             (void)renew(w.rig, 1, w.waiting);
+        }
+        for (raft_id id = 1; id <= NODES; id++) {
+            report_state(id, &w.copies[id]);
         }
         rig_run(w.rig, STEP_MS);
         look_on_all();
@@ -93,7 +114,9 @@ static inline void restart(raft_id id)
 {
     rig_restart(w.rig, id);
     node_set_drained(w.rig->nodes[id], false);
+    node_set_expected_apps(w.rig->nodes[id], &w.applications);
     w.surveys[id] = (struct problem_scan){0};
+    w.copies[id].is_connected = false;
 }
 
 /* Only node 1 runs for that time. Returns when it has no critical lack of a leader any more. */
@@ -137,13 +160,27 @@ static inline void assert_no_alarm(mono_ms duration)
 
 /* ---- The application "a" ---- */
 
+static inline void list_application()
+{
+    w.applications = (struct application_list){.is_configured = true, .count = 1, .names = {"a"}};
+    for (raft_id id = 1; id <= NODES; id++) {
+        node_set_expected_apps(w.rig->nodes[id], &w.applications);
+    }
+}
+
+/* An exec is a privileged user's, and a sidecar is listed. */
 static inline void come_as(raft_id id, struct application copy)
 {
+    if (!copy.is_exec) {
+        list_application();
+    }
     w.copies[id] = copy;
+    w.copies[id].is_privileged = copy.is_exec;
     w.copies[id].name = "a";
     w.copies[id].pid = copy.pid ? copy.pid : ++w.pids;
     assert_int_equal(node_application_begin(w.rig->nodes[id], &w.copies[id]), 0);
     node_application_set_starting(w.rig->nodes[id], &w.copies[id], copy.start_timeout_ms > 0);
+    report_state(id, &w.copies[id]);
     w.rig->woken[id] = true;
 }
 

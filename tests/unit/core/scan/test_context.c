@@ -124,7 +124,7 @@ static void a_new_cluster_has_5_minutes_for_its_services(void **state)
 
 static void a_consequence_that_lasts_becomes_a_problem_of_its_own(void **state)
 {
-    struct application instance = {.is_exec = true, .name = "billing"};
+    struct application instance = {.is_exec = true, .is_privileged = true, .name = "billing"};
 
     open_cluster(state);
     assert_int_equal(node_application_begin(w.rig->nodes[1], &instance), 0);

@@ -46,6 +46,25 @@ static void the_time_in_which_a_copy_proves_itself_is_no_outage(void **state)
     assert_no_alarm(20000);
 }
 
+/* The outage is not critical yet. Each handover has such a moment without a leader's report. */
+static void a_crash_loop_stays_listed_without_a_leader(void **state)
+{
+    open_application(state, 0);
+    for (int crashes = 0; crashes < 2; crashes++) {
+        go(1, APPLICATION_FAILED);
+        run(500);
+        come(1, 0);
+        run(500);
+    }
+    rig_kill(w.rig, 2);
+    rig_kill(w.rig, 3);
+    while (rig_public(w.rig, 1).leader) {
+        run(STEP_MS);
+    }
+    run(STEP_MS);
+    assert_true(w.is_listed[1] && !w.is_critical[1]);
+}
+
 static void a_failure_before_a_stop_does_not_count_after_it(void **state)
 {
     open_application(state, START_MS);
@@ -76,7 +95,7 @@ static void a_sidecar_that_keeps_crashing_stays_down(void **state)
 {
     open_cluster(state);
     for (int starts = 0; starts < 30; starts++) {
-        come_as(1, (struct application){.rank = APPLICATION_OTHER});
+        come_as(1, (struct application){});
         run(200);
         assert_true(starts < 12 || w.is_critical[1]);
         go(1, APPLICATION_STOPPED);
@@ -433,7 +452,7 @@ static void run_sidecar_briefly(void)
     if (w.copies[1].is_connected) {
         go(1, APPLICATION_STOPPED);
     }
-    come_as(1, (struct application){.rank = APPLICATION_OTHER});
+    come_as(1, (struct application){});
     run(1000);
     go(1, APPLICATION_STOPPED);
 }
@@ -579,6 +598,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         rig_test(a_crash_is_critical_after_10_s),
+        rig_test(a_crash_loop_stays_listed_without_a_leader),
         rig_test(a_restart_of_raftd_repairs_no_standby),
         rig_test(an_application_that_loses_its_claim_with_the_quorum_is_down),
         rig_test(a_lost_claim_is_no_failed_start),

@@ -69,22 +69,12 @@ static void an_election_is_an_outage_before_the_applications_are_reported(void *
     assert_true(w.is_listed[3]);
 }
 
-static void list_application(void)
-{
-    const struct application_list listed = {.is_configured = true, .count = 1, .names = {"a"}};
-
-    for (raft_id id = 1; id <= NODES; id++) {
-        node_set_expected_apps(w.rig->nodes[id], &listed);
-    }
-}
-
 /* Node 1 waits alone for 20 s, and no member has a record of the service. */
 static void restart_all_slowly(void)
 {
     restart(1);
     list_application();
     lose_quorum(20000);
-    list_application();
 }
 
 static void an_application_that_is_missing_after_a_restart_of_all_has_lost_the_quorum(void **state)
@@ -104,21 +94,83 @@ static void the_time_without_a_leader_is_a_part_of_the_history(void **state)
     assert_true(node_services(w.rig->nodes[1])->history_began_at < restarted_at + 1000);
 }
 
-static void a_lone_name_stays_missing_when_its_member_forgets_that_it_has_run(void **state)
+static const struct problem *last_problem(enum problem_code code, const char *subject)
 {
-    struct application other = {.is_exec = true, .name = "b", .pid = 100};
+    PROBLEM_EACH (p, &w.seen.problems) {
+        if (p->code == code && strcmp(p->subject, subject) == 0) {
+            return p;
+        }
+    }
+    return nullptr;
+}
 
+/* "a" stops at once, and its unit starts an exec that waits. "b" takes a minute. */
+static void an_application_is_down_while_its_move_waits_for_a_slow_stop(void **state)
+{
+    struct application slow = {.is_exec = true, .is_privileged = true, .name = "b"};
+    const struct peer_change change = change_of(PEER_CHANGE_TRANSFER, 2);
+
+    open_application(state, 0);
+    assert_int_equal(node_application_begin(w.rig->nodes[1], &slow), 0);
+    come(2, 0);
+    run(3000);
+    node_application_set_facts(w.rig->nodes[1], &slow,
+                               (struct instance_facts){.state = INSTANCE_STOPPING});
+    node_set_holder_grace(w.rig->nodes[1], 60000);
+    node_record_holder_claim(w.rig->nodes[1]);
+    rig_change(w.rig, 1, 900, &change, 60000);
+    for (mono_ms ms = 0; ms < 13000; ms += STEP_MS) {
+        node_record_holder_claim(w.rig->nodes[1]);
+        run(STEP_MS);
+        if (ms == 1000) {
+            go(1, APPLICATION_STOPPED);
+            come(1, 0);
+        }
+        assert_true(ms >= 10000 || !w.alarms);
+    }
+    assert_true(w.is_critical[1] && w.is_critical[2] && w.is_critical[3]);
+    assert_non_null(strstr(last_problem(PROBLEM_APPLICATION_DOWN, "a")->advice, "raftctl lock"));
+    assert_null(last_problem(PROBLEM_APPLICATION_DOWN, "b"));
+}
+
+static void an_application_that_exits_at_each_start_keeps_the_cluster_degraded(void **state)
+{
     open_cluster(state);
-    come_as(1, (struct application){.is_exec = true, .rank = APPLICATION_OTHER});
-    run(15000);
-    assert_int_equal(node_application_begin(w.rig->nodes[2], &other), 0);
-    (void)hand_over(w.rig, 2);
-    run(15000);
-    restart(1);
-    come_as(1, (struct application){.is_exec = true, .rank = APPLICATION_OTHER});
-    run(15000);
-    assert_true(service_is_in_outage(status_on(2, SERVICE_APPLICATION)));
-    node_application_end(w.rig->nodes[2], &other, APPLICATION_STOPPED);
+    list_application();
+    for (mono_ms ms = 0; ms < 20000; ms += STEP_MS) {
+        for (raft_id id = 1; id <= NODES; id++) {
+            if (!w.copies[id].is_connected && ms % 1000 == 0) {
+                come(id, 0);
+            } else if (w.copies[id].is_connected && w.copies[id].has_claim) {
+                go(id, APPLICATION_FAILED);
+            }
+        }
+        run(STEP_MS);
+        assert_true(ms < 2000 || w.seen.problems.degrades_cluster);
+    }
+}
+
+static void programs_that_need_a_list_cause_a_warning_with_its_line(void **state)
+{
+    struct application programs[] = {
+        {.is_exec = true, .name = "b"}, {.is_exec = true}, {.name = "c"}, {}};
+
+    open_application(state, 0);
+    for (size_t i = 0; i < sizeof programs / sizeof *programs; i++) {
+        assert_int_equal(node_application_begin(w.rig->nodes[2], &programs[i]), 0);
+    }
+    run(7000);
+    assert_int_equal(w.seen.problems.count, 3);
+    assert_non_null(last_problem(PROBLEM_APPLICATION_UNLISTED, "c"));
+    assert_non_null(last_problem(PROBLEM_APPLICATION_UNLISTED, ""));
+    assert_string_equal(strstr(last_problem(PROBLEM_APPLICATION_UNLISTED, "b")->advice, ": "),
+                        ": applications = a, b, sidecar, c");
+    node_application_end(w.rig->nodes[2], &programs[3], APPLICATION_STOPPED);
+    run(1000);
+    assert_int_equal(w.seen.problems.count, 2);
+    list_application();
+    run(1000);
+    assert_null(last_problem(PROBLEM_APPLICATION_UNLISTED, "b"));
 }
 
 /* ---- Locks ---- */
@@ -307,7 +359,9 @@ int main()
         rig_test(an_election_is_an_outage_before_the_applications_are_reported),
         rig_test(an_application_that_is_missing_after_a_restart_of_all_has_lost_the_quorum),
         rig_test(the_time_without_a_leader_is_a_part_of_the_history),
-        rig_test(a_lone_name_stays_missing_when_its_member_forgets_that_it_has_run),
+        rig_test(an_application_is_down_while_its_move_waits_for_a_slow_stop),
+        rig_test(an_application_that_exits_at_each_start_keeps_the_cluster_degraded),
+        rig_test(programs_that_need_a_list_cause_a_warning_with_its_line),
         rig_test(a_member_that_loses_its_leader_lists_each_overdue_holder),
         rig_test(a_holder_whose_member_dies_does_not_continue_its_proof),
         rig_test(a_holder_is_unconfirmed_after_a_short_absence_of_its_member),

@@ -26,6 +26,8 @@ static void test_round_trip(void **arg)
 
 /* ---- Limits ---- */
 
+enum { KIND_EXEC = 1, KIND_SIDECAR = 3, KIND_NAMED = 4 };
+
 /* The number of cells that are kept of a row with so many equal ones. */
 static uint32_t kept(size_t count, uint32_t kind, uint32_t number, char letter, size_t name_size)
 {
@@ -52,10 +54,10 @@ static uint32_t kept(size_t count, uint32_t kind, uint32_t number, char letter, 
 static void test_cells_beyond_the_limits_are_left_out(void **arg)
 {
     (void)arg;
-    assert_int_equal(kept(INSTANCE_LIST_MAX + 1, KIND_EXEC, 0, 0, 0), INSTANCE_LIST_MAX);
-    assert_int_equal(kept(1, KIND_EXEC, APPLICATION_NUMBERS_MAX - 1, 0, 0), 1);
-    assert_int_equal(kept(1, KIND_EXEC, APPLICATION_NUMBERS_MAX, 0, 0), 0);
-    assert_int_equal(kept(1, KIND_EXEC, 0, 'a', 1), 0);
+    assert_int_equal(kept(INSTANCE_LIST_MAX + 1, KIND_SIDECAR, 0, 0, 0), INSTANCE_LIST_MAX);
+    assert_int_equal(kept(1, KIND_SIDECAR, 1, 0, 0), 0);
+    assert_int_equal(kept(1, KIND_SIDECAR, 0, 'a', 1), 0);
+    assert_int_equal(kept(1, KIND_EXEC, 0, 0, 0), 0);
     assert_int_equal(kept(1, KIND_NAMED, 0, 'a', APPLICATION_NAME_SIZE - 1), 1);
     assert_int_equal(kept(1, KIND_NAMED, 0, 'a', APPLICATION_NAME_SIZE), 0);
     assert_int_equal(kept(1, KIND_NAMED, 0, 'a', 0), 0);
@@ -72,11 +74,8 @@ static struct blob *row_of(uint32_t count, size_t name_size)
     struct application_entry row[INSTANCE_LIST_MAX];
 
     for (uint32_t i = 0; i < count; i++) {
-        row[i] = (struct application_entry){
-            .key = {.kind = name_size ? KIND_NAMED : i / APPLICATION_NUMBERS_MAX,
-                    .unnamed_index = name_size ? 0 : i % APPLICATION_NUMBERS_MAX},
-            .status = {0, APPLICATION_NEVER, APPLICATION_NEVER,
-                       .failed_ms_ago = APPLICATION_NEVER}};
+        row[i] = (struct application_entry){.status = {0, APPLICATION_NEVER, APPLICATION_NEVER,
+                                                       .failed_ms_ago = APPLICATION_NEVER}};
         memset(row[i].key.name, 'a', name_size);
     }
     return blob_copy(row, count * sizeof *row);
@@ -102,7 +101,7 @@ static void enlarge(struct peer_progress *p, uint32_t at)
     p->members[at].links = (struct peer_missing_links){
         .is_reported = true, .membership_index = INT64_MAX, .count = PEER_LINKS_MAX};
     memset(p->members[at].links.ids, 0xff, sizeof p->members[at].links.ids);
-    p->members[at].host = (struct peer_host){true, true, true, {~0U, ~0U, ~0U}, ~0U, ~0U, ~0U};
+    p->members[at].host = (struct peer_host){true, true, true, ~0U, ~0U, ~0U, ~0U};
     p->members[at].verdict = (struct peer_verdict){VOTER_BETTER, ~0U, ~0U};
 }
 
@@ -183,7 +182,7 @@ static void test_many_short_cells_are_unpacked(void **arg)
     struct buf b = BUF_INIT;
 
     (void)arg;
-    for (uint32_t count = 0; count <= INSTANCE_LIST_MAX - APPLICATION_NAMES_MAX; count++) {
+    for (uint32_t count = 0; count <= INSTANCE_LIST_MAX; count++) {
         struct blob *row = row_of(count, 0);
         struct peer_msg msg = report_with(row);
 

@@ -1,0 +1,42 @@
+#include "base/crc.h"
+#include "sim.h"
+
+/* Prints the list if it has other problems or severities than the last time. */
+static void trace_list(struct sim *s, struct sim_host *h, const struct problem_list *list)
+{
+    struct buf text = BUF_INIT;
+
+    PROBLEM_EACH (p, list) {
+        buf_printf(&text, " %s %s %s;", problem_severity_word(p->severity),
+                   problem_table[p->code].code_name, p->subject);
+    }
+    if (h->scan.traced != hash64(0, text.data, text.size)) {
+        h->scan.traced = hash64(0, text.data, text.size);
+        sim_trace(s, h, "lists%s", text.size ? buf_str(&text) : " nothing");
+    }
+    buf_done(&text);
+}
+
+void scan_host(struct sim *s, struct sim_host *h, const struct application_list *listed_locks,
+               struct scan_result *out)
+{
+    static const struct lock_scan no_locks;
+    static struct lock_scan locks;
+    const struct scan_input in = {.now = host_clock(s, h),
+                                  .wall_ms = SIM_EPOCH_MS + s->now / 1000,
+                                  .configured_locks = listed_locks,
+                                  .locks = listed_locks ? &locks : &no_locks,
+                                  .disk = PEER_DISK_OK,
+                                  .free_bytes = HEALTH_UNKNOWN,
+                                  .reserve_bytes = HEALTH_UNKNOWN};
+    struct buf line = BUF_INIT;
+
+    if (listed_locks) {
+        lock_scan_all(h->node, in.now, in.wall_ms, &locks);
+    }
+    problem_scan_run(&h->scan.state, h->node, &in, out, &line);
+    buf_done(&line);
+    if (s->verbose) {
+        trace_list(s, h, &out->problems);
+    }
+}
