@@ -33,11 +33,11 @@ func now() int64 {
 // follow asks for the claim after each event, until the stream ends. The open stream announces the
 // sidecar. It has no time limit, because the leadership moves away when it closes.
 func follow(held *atomic.Pointer[claim]) any {
-	path := "/v1/watch?application"
-	if name := os.Getenv("RAFTD_APPLICATION"); name != "" { // the same on each host
-		path += "&name=" + url.QueryEscape(name)
+	name := os.Getenv("RAFTD_APPLICATION") // the same on each host, and listed in [cluster] applications
+	if name == "" {
+		name = "sidecar"
 	}
-	stream, err := http.Get(raftd + path)
+	stream, err := http.Get(raftd + "/v1/watch?application&name=" + url.QueryEscape(name))
 	if err != nil {
 		return err
 	}

@@ -17,13 +17,15 @@ thread watches the deadline, so on_lose is not late if raftd hangs or a request 
 With ?application, the stream also announces the sidecar, so raftd prefers this host as the leader. When the
 stream closes, the leadership moves to a host that still has its sidecar. So the stream stays open for the life
 of the process, even if raftd is silent. raftd accepts the announcement only from a loopback address.
+List the sidecar's name in [cluster] applications of each raftd.conf. Otherwise it has no failover.
 A sidecar that hangs would keep its stream, and so the leadership. So alive() feeds the watchdog of systemd.
 
 on_gain(fence) and on_lose() are called alternately, never both at once, from a thread of the sidecar. They
 should be short, because the deadline does not wait for them. on_lose is called MARGIN_S before the claim
 expires, or earlier if raftd reports that this node no longer leads. If raftd cannot be reached, the logger
 "sidecar" gets one warning for each reason. Run as a program, it takes the address from RAFTD_HTTP and
-the name from RAFTD_APPLICATION, and prints each gain and loss. sidecar.service runs it on each host.
+the name from RAFTD_APPLICATION (default: sidecar), and prints each gain and loss. sidecar.service runs it on
+each host.
 
 With [http] https the address is https://HOST:7480, and SSL_CERT_FILE has to name a copy of [tls] ca.
 """
@@ -66,9 +68,9 @@ def feed_watchdog() -> None:
 
 class Sidecar:
     """`address` is raftd's [http] listen, with https:// before it if raftd uses HTTPS. `name` is that of
-    the application, and the same on each host."""
+    the application: the same on each host, and listed in [cluster] applications."""
 
-    def __init__(self, address="127.0.0.1:7480", on_gain=None, on_lose=None, name=None):
+    def __init__(self, address="127.0.0.1:7480", on_gain=None, on_lose=None, name="sidecar"):
         self.address = address
         self.on_gain = on_gain or (lambda fence: None)
         self.on_lose = on_lose or (lambda: None)
@@ -77,7 +79,7 @@ class Sidecar:
         self._changed = threading.Condition()
         self._news = threading.Event()  # the stream says: ask
         self._trouble = None     # why the last request failed
-        self._stream = "/v1/watch?application" + (f"&name={urllib.parse.quote(name)}" if name else "")
+        self._stream = f"/v1/watch?application&name={urllib.parse.quote(name)}"
         self._status = 200       # of the last request for the stream
         self._is_alive = False   # alive() was called, and systemd does not know that yet
 
@@ -203,7 +205,7 @@ class Sidecar:
 
 def main():
     sidecar = Sidecar(os.environ.get("RAFTD_HTTP", "127.0.0.1:7480"),
-                      name=os.environ.get("RAFTD_APPLICATION"),
+                      name=os.environ.get("RAFTD_APPLICATION") or "sidecar",
                       on_gain=lambda fence: print(f"gain {fence}", flush=True),
                       on_lose=lambda: print("lose", flush=True))
     sidecar.start()

@@ -4,7 +4,9 @@
 # the next leader need not wait, and it is faster than a shell.
 #
 # usage: sidecar.sh COMMAND [ARGUMENT]...      RAFTD_URL: raftd's [http] listen, http://127.0.0.1:7480
-#                                              RAFTD_APPLICATION: its name on each host, if any
+#                                              RAFTD_APPLICATION: its name on each host, sidecar
+#
+# List that name in [cluster] applications of each raftd.conf. Otherwise the sidecar has no failover.
 #
 # With [http] https: RAFTD_URL=https://HOST:7480, and CURL_CA_BUNDLE names a copy of [tls] ca.
 #
@@ -53,7 +55,7 @@ announce() { # opens the stream, unless it is still open
         words='%{onerror}sidecar: no stream, so the leadership does not follow this sidecar: %{errormsg}\n'
         [ -z "$stream" ] || wait "$stream" || [ $? != 22 ] || words= # a refusal is reported once
         curl -fs --noproxy '*' -o /dev/null -w "$words" -G \
-            ${RAFTD_APPLICATION:+--data-urlencode "name=$RAFTD_APPLICATION"} "$url/v1/watch?application" >&2 &
+            --data-urlencode "name=${RAFTD_APPLICATION:-sidecar}" "$url/v1/watch?application" >&2 &
         stream=$!
     fi
 }

@@ -101,7 +101,7 @@ groups:
           summary: "raftd changed its leader {{ $value | humanize }} times within 15 minutes"
           description: "raftctl history on any node shows the reason of each change."
 
-      # The average, because a program that fails at each start runs for a moment now and then.
+      # The average, because a program that keeps failing may run long enough to count as up now and then.
       - alert: RaftdApplicationDown
         expr: avg by (application) (avg_over_time(raftd_application_faulty{job="raftd"}[1m])) >= 0.5
         for: 1m
