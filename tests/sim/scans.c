@@ -1,7 +1,7 @@
 #include "base/crc.h"
 #include "sim.h"
 
-/* Prints the list if it has other problems or severities than the last time. */
+/* Prints the list and the applications' records, if they have changed since the last time. */
 static void trace_list(struct sim *s, struct sim_host *h, const struct problem_list *list)
 {
     struct buf text = BUF_INIT;
@@ -10,6 +10,12 @@ static void trace_list(struct sim *s, struct sim_host *h, const struct problem_l
         buf_printf(&text, " %s %s %s;", problem_severity_word(p->severity),
                    problem_table[p->code].code_name, p->subject);
     }
+    SERVICE_RECORD_EACH (r, node_services(h->node)) {
+        if (r->status.application[0]) {
+            buf_printf(&text, " (%s: %s, %u failures)", r->status.application,
+                       service_state_word(r->status.state), r->status.failures);
+        }
+    }
     if (h->scan.traced != hash64(0, text.data, text.size)) {
         h->scan.traced = hash64(0, text.data, text.size);
         sim_trace(s, h, "lists%s", text.size ? buf_str(&text) : " nothing");
@@ -17,7 +23,7 @@ static void trace_list(struct sim *s, struct sim_host *h, const struct problem_l
     buf_done(&text);
 }
 
-void scan_host(struct sim *s, struct sim_host *h, const struct application_list *listed_locks,
+bool scan_host(struct sim *s, struct sim_host *h, const struct application_list *listed_locks,
                struct scan_result *out)
 {
     static const struct lock_scan no_locks;
@@ -31,6 +37,11 @@ void scan_host(struct sim *s, struct sim_host *h, const struct application_list 
                                   .reserve_bytes = HEALTH_UNKNOWN};
     struct buf line = BUF_INIT;
 
+    host_begin(s, h);
+    host_end(s, h);
+    if (!host_is_up(h)) {
+        return false;
+    }
     if (listed_locks) {
         lock_scan_all(h->node, in.now, in.wall_ms, &locks);
     }
@@ -39,4 +50,5 @@ void scan_host(struct sim *s, struct sim_host *h, const struct application_list 
     if (s->verbose) {
         trace_list(s, h, &out->problems);
     }
+    return true;
 }

@@ -13,8 +13,9 @@ struct sim_scan { /* all zeros after each start of the host */
 };
 
 /* Advances the service records of a host that is up, and lists its problems in `out`.
- * `listed_locks` is [cluster] locks. If it is NULL, the scan leaves out all locks. */
-void scan_host(struct sim *s, struct sim_host *h, const struct application_list *listed_locks,
+ * `listed_locks` is [cluster] locks. If it is NULL, the scan leaves out all locks. The scan follows
+ * a turn, because the ages in the node count from that. Returns false if the host crashes in it. */
+bool scan_host(struct sim *s, struct sim_host *h, const struct application_list *listed_locks,
                struct scan_result *out);
 
 #endif

@@ -161,7 +161,7 @@ static void look(struct truth *t, struct sim_host *h, struct witness *w)
         return;
     }
     w->looks_at = s->now + LOOK_US;
-    scan_host(s, h, &t->listed_locks, &w->seen);
+    (void)scan_host(s, h, &t->listed_locks, &w->seen);
 }
 
 static bool names(const struct problem *p, const struct service *v)

@@ -18,6 +18,7 @@ CLAIM_S = 0.8 * T_S  # a claim ends at most this long after its last renewal
 # The time to end processes. Without a slowdown the sum is less than T_S, so they are gone before there is a new leader.
 SLACK_S = 0.4 * SLOWDOWN
 NO_HURRY = ("--grace", "1h")
+NAMED = ("--name", "app")  # without a name, raftctl says that a failure does not move the leadership
 
 GROUP = ("sh", "-c", "sleep 1d & sleep 1d")
 SCATTERED = ("sh", "-c", "setsid sleep 1d & trap '' TERM; setsid sh -c '(sleep 1d &) ; sleep 1d' & sleep 1d")
@@ -55,7 +56,7 @@ def gone_in(job, seconds):
 @pytest.mark.parametrize("script, status", [("exit 0", 0), ("exit 3", 3), ("exit 75", 75), ("kill -9 $$", 137),
                                             ("kill -TERM $$", 143)])
 def test_the_exit_status_is_that_of_the_command(single, script, status):
-    assert run(single[1], "sh", "-c", script, options=["--quiet"]) == (status, "", "")
+    assert run(single[1], "sh", "-c", script, options=NAMED if status else ()) == (status, "", "")
 
 
 def test_commands_that_cannot_run(single):
@@ -64,7 +65,7 @@ def test_commands_that_cannot_run(single):
     assert status == NOT_FOUND and "no-such-program: No such file or directory" in err
     status, _, err = run(node, "/etc/passwd")
     assert status == NOT_RUNNABLE and "Permission denied" in err
-    status, out, err = run(node, "/etc/passwd", options=["--json"])
+    status, out, err = run(node, "/etc/passwd", options=["--json", *NAMED])
     assert status == NOT_RUNNABLE and '"permission_denied"' in out and not err
     assert run(node)[0] == FAILED
     assert run(node, "true", options=["--grace", "2"])[0] == FAILED
@@ -363,7 +364,7 @@ def test_earlier_children_keep_running(single):
 @pytest.mark.parametrize("name", ["HUP", "INT", "QUIT", "USR1", "USR2", "ALRM", "TERM", "CONT", "WINCH"])
 def test_signals_are_passed_on(single, name):
     script = f"trap 'echo {name}; exit 6' {name}; echo ready; while :; do sleep 0.01; done"
-    with Exec(single[1], "sh", "-c", script) as job:
+    with Exec(single[1], "sh", "-c", script, options=NAMED) as job:
         wait_until(lambda: "ready" in job.out, 10, "the command is ready")
         job.signal(getattr(signal, f"SIG{name}"))
         assert job.wait() == 6 and job.out == f"ready\n{name}\n" and "raftctl" not in job.err
@@ -406,7 +407,7 @@ def test_ignored_signals_stay_ignored(single):
     "sleep 1d & exit 4", "setsid sleep 1d & exit 4", "trap '' TERM; sleep 1d & exit 4",
     "(setsid sh -c 'trap \"\" TERM; sleep 1d & sleep 1d' &) ; exit 4"])
 def test_leftovers_are_ended(single, script):
-    status, _, err = run(single[1], "sh", "-c", script, options=["--grace", "100ms"])
+    status, _, err = run(single[1], "sh", "-c", script, options=["--grace", "100ms", *NAMED])
     assert status == 4 and not err
 
 

@@ -83,6 +83,7 @@ def test_no_voter_has_both_applications(trio, stack):
     wait_until(lambda: f"begun code=application_down subject={down} " in leader.log_text(), 30, "the log names it")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("suspect", ["billing", "mail"])
 def test_a_suspicion_that_keeps_the_leadership_has_its_remedy(trio, start, suspect):
     former, leader, _ = trio
@@ -97,6 +98,7 @@ def test_a_suspicion_that_keeps_the_leadership_has_its_remedy(trio, start, suspe
     start(former, suspect).running(seconds=30)
 
 
+@pytest.mark.slow
 def test_health_names_the_transfer_that_keeps_an_application_down(trio, start):
     old, named, _ = trio
     job = start(old, "web")
@@ -109,6 +111,7 @@ def test_health_names_the_transfer_that_keeps_an_application_down(trio, start):
         assert "raftctl step-down ends that" in verdict(node)[1]
 
 
+@pytest.mark.slow
 def test_an_expected_name_that_no_member_knows_may_be_wrong(make_cluster):
     node = make_cluster(1, options={"cluster.applications": "bill, mial"}).formed()[1]
     crash(node, "bill")
@@ -194,6 +197,7 @@ def test_a_firewall_is_no_failure_of_the_application(make_cluster, own_network, 
         assert {motive for _, motive, _ in motives(node)} <= {"lost_majority"}
 
 
+@pytest.mark.slow
 @pytest.mark.upgrade
 def test_the_previous_release_reads_the_history_and_judges(trio, start, old):
     first, other, _ = trio

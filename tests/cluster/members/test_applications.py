@@ -90,6 +90,7 @@ def test_a_failing_check_moves_it(trio, run_exec, tmp_path):
     new.running(seconds=20)
 
 
+@pytest.mark.slow
 def test_a_program_that_cannot_start_is_passed_over(trio, run_exec):
     leader = leader_of(trio)
     broken, sound = trio.others(leader)
@@ -194,6 +195,7 @@ def silence(leader, member):
 
 # ---- The views ----
 
+@pytest.mark.slow
 def test_each_view_says_that_it_runs_nowhere(trio, run_exec):
     waiting = leader_of(trio)
     named = trio.others(waiting)[0]

@@ -239,6 +239,7 @@ def test_the_instances_of_a_listed_application_are_equal_whoever_runs_them(trio,
 def test_without_a_list_an_unprivileged_exec_neither_moves_nor_holds_the_leadership(trio, stack, options):
     leader, follower, _ = leader_first(trio)
     job = unprivileged(stack, follower, *options)
+    wait_until(lambda: verdicts(leader) == {"no_better"}, 20, "each voter has reported")
     stays_true(lambda: verdicts(leader) == {"no_better"}, 1, "the leader has no reason to move")
     leader.ok("transfer", follower.id)
     job.running()

@@ -95,6 +95,22 @@ static void a_slower_clock_does_not_revive_a_failure(void **)
     assert_int_equal(status->state, SERVICE_UP);
 }
 
+/* The member that reports the age has a clock that is 10 % slow, and this one is 10 % fast. */
+static void a_slower_clock_does_not_turn_one_stop_into_a_restart_loop(void **)
+{
+    start_in(SECOND);
+    begin(SERVICE_PHASE_GONE, 0);
+    for (uint64_t passed_ms = 0; passed_ms < 5 * MINUTE; passed_ms += POLL_MS) {
+        const struct service_end stop = {
+            .kind = SERVICE_END_STOPPED, .member = 1, .age_ms = passed_ms * 9 / 11};
+
+        service_record_end(status, &stop, now);
+        run(POLL_MS);
+    }
+    assert_int_equal(status->failures, 0);
+    assert_int_equal(status->state, SERVICE_STOPPED);
+}
+
 static void an_ordered_move_has_the_whole_allowance(void **)
 {
     start_in(SECOND);
@@ -313,6 +329,7 @@ int main()
         cmocka_unit_test(an_end_is_counted_once),
         cmocka_unit_test(a_failure_before_the_present_run_is_over),
         cmocka_unit_test(a_slower_clock_does_not_revive_a_failure),
+        cmocka_unit_test(a_slower_clock_does_not_turn_one_stop_into_a_restart_loop),
         cmocka_unit_test(an_ordered_move_has_the_whole_allowance),
         cmocka_unit_test(a_restart_in_place_has_the_whole_allowance),
         cmocka_unit_test(an_own_move_has_10_s_or_twice_the_start_up_time),

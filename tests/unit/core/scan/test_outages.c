@@ -46,6 +46,19 @@ static void the_time_in_which_a_copy_proves_itself_is_no_outage(void **state)
     assert_no_alarm(20000);
 }
 
+/* The second end is so close to the first that its time could be that of the same one. */
+static void two_crashes_count_although_a_scan_falls_between_them(void **state)
+{
+    open_application(state, 0);
+    for (int crashes = 0; crashes < 2; crashes++) {
+        go(1, APPLICATION_FAILED);
+        rig_run(w.rig, 20);
+        look(1);
+        assert_int_equal(w.is_listed[1], crashes == 1);
+        come(1, 0);
+    }
+}
+
 /* The outage is not critical yet. Each handover has such a moment without a leader's report. */
 static void a_crash_loop_stays_listed_without_a_leader(void **state)
 {
@@ -598,6 +611,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         rig_test(a_crash_is_critical_after_10_s),
+        rig_test(two_crashes_count_although_a_scan_falls_between_them),
         rig_test(a_crash_loop_stays_listed_without_a_leader),
         rig_test(a_restart_of_raftd_repairs_no_standby),
         rig_test(an_application_that_loses_its_claim_with_the_quorum_is_down),
