@@ -1,6 +1,7 @@
 #include "supervisor/run_record.h"
 
 #include <stdio.h>
+#include <time.h>
 
 #include "base/entropy.h"
 #include "base/minmax.h"
@@ -164,6 +165,33 @@ static void poll_record_resource(struct resource *resource, struct resource_cont
     }
 }
 
+static int32_t utc_offset_s(time_t time)
+{
+    struct tm local;
+
+    return localtime_r(&time, &local) ? (int32_t)local.tm_gmtoff : 0;
+}
+
+/* Returns this process's time zone at the run, with the last change of its offset in the period
+ * before. raftd needs that change to find the local time of a run that has no zone. */
+static struct admin_zone read_time_zone(const struct admin_job_run *run)
+{
+    const time_t day = 86400, now = (time_t)(run->timer_fired_ms / 1000);
+    const time_t first = now - day - (run->monthly ? 31 * day : (time_t)(run->period_ms / 1000));
+
+    tzset();
+    struct admin_zone zone = {.is_known = true, .offset_s = utc_offset_s(now)};
+    time_t since = now;
+    for (time_t step = day; step > 0; step /= 2) {
+        while (since > first && utc_offset_s(since - step) == zone.offset_s) {
+            since -= step;
+        }
+    }
+    zone.earlier_offset_s = utc_offset_s(since - 1);
+    zone.changed_at_ms = since > first && since > 0 ? (uint64_t)since * 1000 : 0;
+    return zone;
+}
+
 void record_init(struct run_recorder *r, const struct ctl *ctl, const struct invocation *inv,
                  struct blob *name)
 {
@@ -178,6 +206,7 @@ void record_init(struct run_recorder *r, const struct ctl *ctl, const struct inv
                                        .timer_fired_ms = mono_wall_ms(),
                                        .retry = inv->given[OPT_RETRY]},
                                .invoked_at = mono_now_ms()};
+    r->run.zone = read_time_zone(&r->run);
     entropy_fill(&r->run.id, sizeof r->run.id);
     r->run.id |= 1U;
 }

@@ -25,10 +25,10 @@ def clock_at(seconds: float) -> dict[str, str]:
 class Timer(subprocess.Popen[str]):
     """`raftctl once` with these words, at this time of its clock."""
 
-    def __init__(self, node: Node, at: float, *words: object) -> None:
+    def __init__(self, node: Node, at: float, *words: object, zone: str = "UTC") -> None:
         command = node.command("once", "--value", f"host{node.id}", *words, as_json=False,
                                timeout=None if "--timeout" in words else f"{10 * SLOWDOWN:g}s")
-        clock = clock_at(at)
+        clock = {**clock_at(at), "TZ": zone}
         # Only raftctl loads the library, because a process that executes another program leaves that semaphore.
         super().__init__([*WITH_PARENT, "env", f"LD_PRELOAD={clock.pop('LD_PRELOAD')}", *command], env=clock,
                          stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,

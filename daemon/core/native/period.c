@@ -81,16 +81,44 @@ static enum period_decision evaluate_with_clock_skew(const struct job_run_times 
     return PERIOD_OTHER_CLOCK;
 }
 
-static enum period_decision evaluate_by_period(const struct job_run_times *last, uint64_t every_ms,
-                                               uint64_t fired, struct job_run_times *next)
+static uint64_t local_time(const struct admin_zone *zone, uint64_t time)
 {
-    const uint64_t slack = timer_slack_ms(every_ms),
-                   end = period_end(every_ms, last->time_in_period);
+    const int32_t offset_s = time < zone->changed_at_ms ? zone->earlier_offset_s : zone->offset_s;
+    const int64_t local = (int64_t)time + offset_s * INT64_C(1000);
+
+    return local > 0 ? (uint64_t)local : 0;
+}
+
+/* Returns true if the last run counted in UTC, and that period still lasts. Hosts that count in UTC
+ * would otherwise take turns with those that count in their zone, and double the runs. The time
+ * that the clocks have skipped since that run has passed too. */
+static bool is_in_period_of_utc_run(const struct job_run_times *last, uint64_t every_ms,
+                                    const struct admin_zone *zone, uint64_t fired)
+{
+    const uint64_t then = last->time_in_period;
+
+    return !last->local_time_in_period &&
+           max_u64(fired + local_time(zone, then), then + local_time(zone, fired)) +
+                   timer_slack_ms(every_ms) <
+               period_end(every_ms, then) + local_time(zone, then);
+}
+
+static enum period_decision evaluate_by_period(const struct job_run_times *last, uint64_t every_ms,
+                                               const struct admin_zone *zone, uint64_t fired,
+                                               struct job_run_times *next)
+{
+    const uint64_t slack = timer_slack_ms(every_ms), local = local_time(zone, fired);
+    const uint64_t utc_end = period_end(every_ms, last->time_in_period);
+    const uint64_t end = period_end(every_ms, zone->is_known && last->local_time_in_period
+                                                  ? last->local_time_in_period
+                                                  : local_time(zone, last->time_in_period));
     const uint64_t pause =
         last->follows_clock_jump ? shortest_timer_gap_ms(SHORTEST(every_ms)) : 2 * slack;
 
-    if (fired >= last->timer_fired_at + pause && fired + slack >= end) {
-        next->time_in_period = mono_later(fired, end);
+    if (fired >= last->timer_fired_at + pause && local + slack >= end &&
+        !is_in_period_of_utc_run(last, every_ms, zone, fired)) {
+        next->time_in_period = fired + slack >= utc_end ? mono_later(fired, utc_end) : fired;
+        next->local_time_in_period = zone->is_known ? mono_later(local, end) : 0;
         next->fast_clock_last_time =
             fired < last->fast_clock_last_time ? last->fast_clock_last_time : 0;
         return PERIOD_DUE;
@@ -98,7 +126,7 @@ static enum period_decision evaluate_by_period(const struct job_run_times *last,
     *next = *last;
     next->skew_seen_at = 0;
     const bool is_of_earlier_period =
-        period_end(every_ms, fired) < end && fired + 2 * slack <= last->timer_fired_at;
+        period_end(every_ms, local) < end && fired + 2 * slack <= last->timer_fired_at;
     return is_of_earlier_period ? PERIOD_DONE : PERIOD_DUE_AGAIN;
 }
 
@@ -109,13 +137,20 @@ bool period_is_clock_plausible(const struct job_run_times *last, uint64_t every_
 }
 
 enum period_decision period_evaluate(const struct job_run_times *last, uint64_t every_ms,
-                                     uint64_t fired, struct job_run_times *next)
+                                     struct admin_zone zone, uint64_t fired,
+                                     struct job_run_times *next)
 {
-    *next = (struct job_run_times){.timer_fired_at = fired, .time_in_period = fired};
+    if (!zone.is_known || every_ms % DAY_MS) {
+        zone = (struct admin_zone){};
+    }
+    *next = (struct job_run_times){.timer_fired_at = fired,
+                                   .time_in_period = fired,
+                                   .local_time_in_period =
+                                       zone.is_known ? local_time(&zone, fired) : 0};
     if (!last) {
         return PERIOD_DUE;
     }
     return is_clock_skewed(last, every_ms, fired)
                ? evaluate_with_clock_skew(last, every_ms, fired, next)
-               : evaluate_by_period(last, every_ms, fired, next);
+               : evaluate_by_period(last, every_ms, &zone, fired, next);
 }

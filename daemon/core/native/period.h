@@ -1,7 +1,7 @@
 /* period.h - whether a job of `raftctl once` is due. docs/design/once.md has the reasons.
  *
- * Periods count from 00:00 UTC on 1 January 1970, and whole weeks from a Monday. A job is due if
- * its last run counts for an earlier period. Timers that fire on both sides of a boundary need two
+ * Periods count from 00:00 on 1 January 1970, and whole weeks from a Monday. Whole days and months
+ * count in the caller's time zone, and other periods in UTC. A job is due if its last run counts for an earlier period. Timers that fire on both sides of a boundary need two
  * more rules. Their times may vary by the *slack*: a quarter of the period, and at most 30 s.
  *
  *  - A timer that fires within twice the slack after that of the last run belongs to that run.
@@ -15,6 +15,7 @@
 #define RAFTD_CORE_NATIVE_PERIOD_H
 
 #include "core/state/runs.h"
+#include "core/wire/admin.h"
 
 enum period_decision {
     PERIOD_DONE,
@@ -23,12 +24,13 @@ enum period_decision {
     PERIOD_OTHER_CLOCK, /* not due, and the clocks are far apart */
 };
 
-/* Decides whether a job whose timer fired at `fired` is due. `every_ms` is 0 for calendar months in
- * UTC. `last` is NULL if the job has never run. `next` gets the times to store, with the new run if
+/* Decides whether a job whose timer fired at `fired` is due. `every_ms` is 0 for calendar months.
+ * `last` is NULL if the job has never run. `next` gets the times to store, with the new run if
  * one is due. After PERIOD_OTHER_CLOCK they belong to the last run, and are stored if
  * `skew_seen_at` has changed. */
 enum period_decision period_evaluate(const struct job_run_times *last, uint64_t every_ms,
-                                     uint64_t fired, struct job_run_times *next);
+                                     struct admin_zone zone, uint64_t fired,
+                                     struct job_run_times *next);
 /* Returns true if `fired` is so close to the last run that it cannot come from a very different
  * clock, and no client with such a clock is waiting. */
 bool period_is_clock_plausible(const struct job_run_times *last, uint64_t every_ms, uint64_t fired);

@@ -101,6 +101,11 @@ const char *native_check_optional_name(const struct admin_request *r)
     return r->key ? check_lock_name(r->key) : NULL;
 }
 
+static bool is_utc_offset(int32_t seconds)
+{
+    return seconds >= -26 * 3600 && seconds <= 26 * 3600;
+}
+
 const char *native_check_job_run(const struct admin_request *r)
 {
     const uint64_t time_max = UINT64_C(1) << 52U;
@@ -113,6 +118,10 @@ const char *native_check_job_run(const struct admin_request *r)
     if (!r->job_run.id || r->job_run.timer_fired_ms > time_max ||
         r->job_run.elapsed_ms > time_max) {
         return "run: an id is required, and times are at most 2^52";
+    }
+    if (!is_utc_offset(r->job_run.zone.offset_s) ||
+        !is_utc_offset(r->job_run.zone.earlier_offset_s)) {
+        return "run: the offset of a time zone is at most 26 hours";
     }
     return check_lock_name(r->key);
 }

@@ -1,7 +1,7 @@
 /* The value: u8 phase, u8 follows_clock_jump, u32 member, u32 status, u64 id, fence, period_ms,
  * started_at_ms, duration_ms, timer_fired_at, time_in_period, skew_seen_at and
  * fast_clock_last_time, u8 size, the host, u64 last_success_at_ms, u32 earlier_failures. Records
- * stored by 0.3.0 lack the last two. Later versions may append fields. Its size does not change
+ * stored by 0.3.0 lack the last two. A run with a time zone adds u64 local_time_in_period. Later versions may append fields. Its size does not change
  * during a run, so the quota never refuses the end. */
 #include "core/state/runs.h"
 
@@ -26,6 +26,9 @@ static void encode_run_record(const struct job_run_record *r, struct buf *out)
     buf_put(out, r->host, r->host_size);
     buf_put_u64(out, r->last_success_at_ms);
     buf_put_u32(out, r->earlier_failures);
+    if (r->times.local_time_in_period) {
+        buf_put_u64(out, r->times.local_time_in_period);
+    }
 }
 
 static struct job_run_record decode_run_record(const struct kv_item *item)
@@ -53,6 +56,7 @@ static struct job_run_record decode_run_record(const struct kv_item *item)
     r.host_size = at.has_overrun ? 0 : r.host_size;
     r.last_success_at_ms = cursor_u64(&at);
     r.earlier_failures = cursor_u32(&at);
+    r.times.local_time_in_period = cursor_u64(&at);
     return r;
 }
 

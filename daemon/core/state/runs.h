@@ -19,8 +19,9 @@ enum job_run_phase { /* the numbers are stored */
 
 struct
     job_run_times { /* milliseconds since 1970, by the clocks of clients. See core/native/period.h */
-    uint64_t timer_fired_at; /* when the timer fired */
-    uint64_t time_in_period; /* a time in the period for which the run counts */
+    uint64_t timer_fired_at;       /* when the timer fired */
+    uint64_t time_in_period;       /* a time in the period for which the run counts, in UTC */
+    uint64_t local_time_in_period; /* the same by the calendar of its time zone; 0: it had none */
     uint64_t
         skew_seen_at; /* when a client with a very different clock found this run; 0: none has */
     uint64_t

@@ -33,11 +33,18 @@ enum {
 #define ADMIN_EVERY_MS_MIN UINT64_C(1000)
 #define ADMIN_EVERY_MS_MAX (366 * UINT64_C(86400000))
 
+struct admin_zone { /* a client's time zone, as it was during the last period */
+    bool is_known;
+    int32_t offset_s, earlier_offset_s; /* east of UTC, since and before `changed_at_ms` */
+    uint64_t changed_at_ms;
+};
+
 struct admin_job_run { /* a run of a job of `raftctl once` */
     uint64_t id;       /* 0: the request has no run */
     uint64_t period_ms, timer_fired_ms, elapsed_ms;
     uint32_t exit_status;
     bool retry, not_started, monthly;
+    struct admin_zone zone;
 };
 
 enum { ADMIN_ETAGS_MAX = 8 };

@@ -11,7 +11,7 @@
 #include "client/output.h"
 #include "raftctl/top/cells.h"
 
-/* Adds the cell with a run's start time. It is in UTC, like the periods of jobs. */
+/* Adds the cell with a run's start time. It is in UTC. */
 static void add_start_time_cell(struct table *t, const json_t *run)
 {
     const time_t seconds = (time_t)(answer_number(run, "began_ms", 0) / 1000);

@@ -10,6 +10,7 @@ from admin_socket import relayed
 from harness import SEED, wait_until
 from lock_jobs import until_file
 from offline import restored
+from releases import use_build
 from timers import DAY, MONDAY, Timer
 
 pytestmark = pytest.mark.no_sanitizer("libfaketime has to be the first library of raftctl")
@@ -68,6 +69,36 @@ def test_a_monthly_job(single, tmp_path):
     waiter = on(4, 1, "monthly", "--retry")
     (tmp_path / "end").touch()
     assert (runner.result(), waiter.result()) == ((3, ""), (0, "ran\n"))
+
+
+LONDON, HELSINKI = "GMT0BST,M3.5.0/1,M10.5.0", "EET-2EEST,M3.5.0/3,M10.5.0/4"
+
+
+def runs_at(node, zone, every, *utc):
+    status, output = Timer(node, calendar.timegm((2027, *utc, 0)), every, "--every", every, "--", "echo", "ran",
+                           zone=zone).result()
+    assert status == 0, output
+    return output == "ran\n"
+
+
+def test_summer_time_skips_no_run(single):
+    for zone, every, times in ((LONDON, "month", [(3, 1, 0, 0), (3, 31, 23, 0), (4, 1, 0, 30)]),
+                               (HELSINKI, "24h", [(3, 28, 0, 30), (3, 28, 23, 30), (3, 29, 0, 30)])):
+        assert [runs_at(single[1], zone, every, *utc) for utc in times] == [True, True, False]
+
+
+@pytest.mark.upgrade
+def test_the_upgrade_skips_and_repeats_no_run(make_cluster, old):
+    cluster = make_cluster(2)
+    use_build([cluster[1]], old)
+    previous, present = cluster.formed()
+    assert runs_at(previous, LONDON, "month", 3, 1, 0, 0)
+    assert not runs_at(present, LONDON, "month", 3, 31, 22, 0)
+    assert runs_at(present, LONDON, "month", 3, 31, 23, 0)
+    assert not runs_at(previous, LONDON, "month", 3, 31, 23, 5)
+    assert runs_at(previous, LONDON, "month", 9, 30, 23, 0)
+    assert not runs_at(present, LONDON, "month", 10, 31, 23, 0), "that run was October's, in summer time"
+    assert runs_at(present, LONDON, "month", 11, 1, 0, 0)
 
 
 def test_a_capital_m_is_no_period(single):

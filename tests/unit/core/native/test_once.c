@@ -187,6 +187,8 @@ static void a_request_has_a_length_or_a_month(void **state)
     request.job_run.period_ms = 0;
     request.key = blob_copy("job", 3);
     assert_null(native_check_job_run(&request));
+    request.job_run.zone.earlier_offset_s = -27 * 3600;
+    assert_has(native_check_job_run(&request), "time zone");
     request.job_run.monthly = false;
     assert_has(native_check_job_run(&request), "every_ms");
     blob_unref(request.key);

@@ -1,4 +1,5 @@
 /* The rule for the periods of `raftctl once`. */
+#include <stdlib.h>
 #include <time.h>
 
 #include "../../../lib/scale.h"
@@ -16,12 +17,14 @@
 enum { SEEDS = 3000, PERIODS = 60, HOSTS = 3 };
 
 static struct job_run_times last;
+static struct admin_zone zone; /* of the caller */
 static bool has_run;
 static uint64_t seed;
 
 static void begin(uint64_t number)
 {
     has_run = false;
+    zone = (struct admin_zone){};
     seed = number;
 }
 
@@ -35,7 +38,8 @@ static uint64_t below(uint64_t limit)
 static bool call(uint64_t every, uint64_t time, bool again)
 {
     struct job_run_times next;
-    const enum period_decision v = period_evaluate(has_run ? &last : NULL, every, time, &next);
+    const enum period_decision v =
+        period_evaluate(has_run ? &last : NULL, every, zone, time, &next);
     const bool runs = v == PERIOD_DUE || (v == PERIOD_DUE_AGAIN && again);
 
     if (runs || v == PERIOD_OTHER_CLOCK) {
@@ -289,6 +293,171 @@ static void a_monthly_job_returns_from_a_clock_in_the_future(void **state)
     }
 }
 
+/* ---- Time zones ---- */
+
+static const char *const zones[] = {
+    "GMT0BST,M3.5.0/1,M10.5.0",         /* London */
+    "EET-2EEST,M3.5.0/3,M10.5.0/4",     /* Helsinki */
+    "EST5EDT,M3.2.0,M11.1.0",           /* New York */
+    "NST3:30NDT,M3.2.0,M11.1.0",        /* St. John's */
+    "CLT4CLST,M9.1.6/24,M4.1.6/24",     /* Santiago, where midnight moves */
+    "LHST-10:30LHDT-11,M10.1.0,M4.1.0", /* Lord Howe */
+    "NZST-12NZDT,M9.5.0,M4.1.0/3",      "IST-5:30", "UTC0"};
+
+static void use_zone(const char *name)
+{
+    assert_int_equal(setenv("TZ", name, 1), 0);
+    tzset();
+}
+
+static struct tm local_date(uint64_t time)
+{
+    struct tm date;
+
+    assert_non_null(localtime_r(&(time_t){(time_t)(time / SECOND)}, &date));
+    return date;
+}
+
+static uint64_t local_period(uint64_t every, uint64_t time)
+{
+    struct tm date = local_date(time);
+
+    return every ? ((uint64_t)timegm(&date) * SECOND + (every % (7 * DAY) ? 0 : 3 * DAY)) / every
+                 : (uint64_t)(date.tm_year * 12 + date.tm_mon);
+}
+
+/* Sets the caller's zone to that of `time`. Call it for ascending times. */
+static void follow_zone(uint64_t time)
+{
+    const int32_t offset = (int32_t)local_date(time).tm_gmtoff;
+
+    if (!zone.is_known) {
+        zone = (struct admin_zone){.is_known = true, .offset_s = offset};
+    } else if (offset != zone.offset_s) {
+        while (local_date(time - MINUTE).tm_gmtoff == offset) {
+            time -= MINUTE;
+        }
+        zone = (struct admin_zone){true, offset, zone.offset_s, time};
+    }
+}
+
+static void frequent_timers_run_when_the_local_period_begins(void **state)
+{
+    static const uint64_t periods[] = {DAY, 2 * DAY, 7 * DAY, 30 * DAY, MONTH};
+
+    (void)state;
+    for (size_t z = 0; z < sizeof zones / sizeof *zones; z++) {
+        use_zone(zones[z]);
+        for (size_t p = 0; p < sizeof periods / sizeof *periods; p++) {
+            uint64_t latest = 0;
+
+            begin(0);
+            for (uint64_t t = MONDAY; t < MONDAY + 365 * DAY; t += HOUR / 2) {
+                const uint64_t period = local_period(periods[p], t);
+
+                follow_zone(t);
+                assert_int_equal(runs(periods[p], t), period > latest);
+                latest = max_u64(latest, period);
+            }
+        }
+    }
+}
+
+/* Each round of cron has one run, whether or not the record before it has a zone. */
+static void check_year_of_cron(uint64_t every, int minute, bool forgets_zone)
+{
+    begin(0);
+    for (int i = 0; i < (every ? 365 : 12); i++) {
+        struct tm date = {.tm_year = 126,
+                          .tm_mon = every ? 0 : i,
+                          .tm_mday = every ? i + 1 : 1,
+                          .tm_min = minute % 60,
+                          .tm_hour = minute / 60,
+                          .tm_isdst = -1};
+        const uint64_t t = (uint64_t)mktime(&date) * SECOND;
+
+        follow_zone(t);
+        assert_true(runs(every, t));
+        last.local_time_in_period = forgets_zone ? 0 : last.local_time_in_period;
+        assert_false(runs(every, t + 5 * MINUTE));
+    }
+}
+
+static void summer_time_skips_and_repeats_no_run(void **state)
+{
+    (void)state;
+    for (size_t z = 0; z < sizeof zones / sizeof *zones; z++) {
+        use_zone(zones[z]);
+        for (int minute = 0; minute < 24 * 60; minute += 30) {
+            for (int forgets_zone = 0; forgets_zone < 2; forgets_zone++) {
+                check_year_of_cron(DAY, minute, forgets_zone);
+                check_year_of_cron(MONTH, minute, forgets_zone);
+            }
+        }
+    }
+}
+
+static bool runs_in(int32_t offset_h, uint64_t every, uint64_t time)
+{
+    zone = (struct admin_zone){.is_known = true, .offset_s = offset_h * 3600};
+    return runs(every, time);
+}
+
+static bool runs_without_zone(uint64_t time)
+{
+    zone = (struct admin_zone){};
+    return runs(DAY, time);
+}
+
+static void hosts_in_different_zones_run_each_date_once(void **state)
+{
+    (void)state;
+    begin(0);
+    for (uint64_t day = MONDAY; day < MONDAY + 9 * DAY; day += DAY) {
+        const bool is_east_up = day / DAY % 3 != 0;
+
+        assert_true(!is_east_up || runs_in(9, DAY, day - 9 * HOUR));
+        assert_int_equal(runs_in(-5, DAY, day + 5 * HOUR), !is_east_up);
+    }
+}
+
+static void shorter_periods_stay_in_utc(void **state)
+{
+    (void)state;
+    begin(0);
+    assert_true(runs_in(2, 12 * HOUR, MONDAY));
+    assert_false(runs_in(2, 12 * HOUR, MONDAY + 11 * HOUR));
+    assert_true(runs_in(2, 12 * HOUR, MONDAY + 12 * HOUR));
+}
+
+static void callers_with_and_without_a_zone_share_a_timer(void **state)
+{
+    (void)state;
+    for (int32_t offset = -12; offset <= 14; offset++) {
+        for (uint64_t first = MONDAY; first < MONDAY + DAY; first += HOUR) {
+            begin(first + (uint64_t)offset);
+            for (uint64_t t = first; t < first + 20 * DAY; t += DAY) {
+                for (uint64_t host = 0; host < HOSTS; host++) {
+                    const uint64_t at = t + host * 5 * MINUTE;
+
+                    assert_int_equal(below(2) ? runs_in(offset, DAY, at) : runs_without_zone(at),
+                                     host == 0);
+                }
+            }
+        }
+    }
+}
+
+static void a_run_without_a_zone_counts_for_its_day_in_utc_too(void **state)
+{
+    (void)state;
+    begin(0);
+    for (uint64_t day = MONDAY; day < MONDAY + 3 * DAY; day += DAY) {
+        assert_true(runs_without_zone(day + HOUR));
+        assert_false(runs_in(-5, DAY, day + 23 * HOUR));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -305,6 +474,12 @@ int main(void)
         cmocka_unit_test(each_round_of_monthly_timers_has_one_run),
         cmocka_unit_test(a_wrong_clock_does_not_take_a_monthly_job_from_a_working_host),
         cmocka_unit_test(a_monthly_job_returns_from_a_clock_in_the_future),
+        cmocka_unit_test(frequent_timers_run_when_the_local_period_begins),
+        cmocka_unit_test(summer_time_skips_and_repeats_no_run),
+        cmocka_unit_test(hosts_in_different_zones_run_each_date_once),
+        cmocka_unit_test(shorter_periods_stay_in_utc),
+        cmocka_unit_test(callers_with_and_without_a_zone_share_a_timer),
+        cmocka_unit_test(a_run_without_a_zone_counts_for_its_day_in_utc_too),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
