@@ -12,24 +12,21 @@
 #include "client/answer.h"
 #include "client/call.h"
 #include "client/output.h"
-#include "core/state/command.h"
 #include "raftctl/keys/key_json.h"
 #include "raftctl/keys/key_text.h"
 #include "raftctl/keys/leases.h"
 
-enum {
-    SMALL_SIZE = 64 << 20, /* an input up to this size is read without checking the quota */
-    JSON_TIMES = 6,        /* \u0001 makes JSON this many times larger than its keys and values */
-    /* The largest key and value with an escape for each byte, and some blanks. */
-    LINE_SIZE_MAX = JSON_TIMES * (STATE_KEY_MAX + STATE_VALUE_MAX),
-};
+enum { KEYLESS_SIZE = 64 << 20 }; /* so much input without a key is read whatever the quota */
 
 struct text_parser {
     struct ctl *ctl;
     const char *input_name; /* of the input */
     struct key_list *parsed_keys;
-    uint64_t
-        next_quota_check_size; /* the size of the list at which check_keys_against_quota() checks again */
+    struct buf input;
+    struct state_quota quota;       /* all 0 until it is needed */
+    uint64_t next_quota_check_size; /* at which check_keys_against_quota() checks again */
+    uint64_t bytes_since_key;       /* in whole chunks */
+    struct ctl_error stream_error;  /* why a stream of JSON was not read to its end */
     struct buf key, value;
     struct buf last_comment_lease; /* the lease that the last comment has named */
     struct text_reader reader;
@@ -53,37 +50,43 @@ int state_quota_fetch(struct ctl *ctl, struct state_quota *out, struct ctl_error
     return code;
 }
 
-/* Fails if `size` exceeds `times` the quota, or `times` the size of the state if that is larger. */
-static int check_size_against_quota(const struct text_parser *l, uint64_t size, uint64_t times,
-                                    struct ctl_error *e)
+static uint64_t size_limit(const struct text_parser *l)
 {
-    struct state_quota quota;
+    return max_u64(l->quota.max, l->quota.used);
+}
 
-    if (size <= SMALL_SIZE || l->parsed_keys->skips_invalid_keys) {
-        return 0;
-    }
-    if (state_quota_fetch(l->ctl, &quota, e)) {
+/* Fails if `size` exceeds the quota, or the size of the state if that is larger. */
+static int check_size_against_quota(struct text_parser *l, uint64_t size, struct ctl_error *e)
+{
+    if (!l->quota.max && state_quota_fetch(l->ctl, &l->quota, e)) {
         return e->code;
     }
-    return size / times <= max_u64(quota.max, quota.used)
+    return size <= size_limit(l)
                ? 0
                : ctl_fail(e, -RD_ENO_SPACE,
                           "%s is too large for storage.state_max_bytes, which is %" PRIu64
                           "; nothing was imported. Check that the command which writes it ends, "
                           "or raise the quota on all nodes",
-                          l->input_name, quota.max);
+                          l->input_name, l->quota.max);
 }
 
-/* Fails if the keys that have been read so far exceed the quota. A repeated key counts once. The
- * checks become rarer as the list grows, because each one sorts it. */
-static int check_keys_against_quota(struct text_parser *l, struct ctl_error *e)
+/* Fails if the keys that have been read so far exceed the quota. A repeated key counts once. Each
+ * check sorts the list, so the next one comes when it has doubled or has reached the quota. */
+static int check_keys_against_quota(void *parser, uint64_t held_bytes, struct ctl_error *e)
 {
-    if (l->parsed_keys->quota_bytes <= max_u64(SMALL_SIZE, l->next_quota_check_size)) {
+    struct text_parser *l = parser;
+
+    l->bytes_since_key = 0;
+    if (l->parsed_keys->quota_bytes + held_bytes <=
+        max_u64(KEY_LINE_MAX, l->next_quota_check_size)) {
         return 0;
     }
     key_list_drop_repeated(l->parsed_keys);
-    l->next_quota_check_size = l->parsed_keys->quota_bytes + l->parsed_keys->quota_bytes / 2;
-    return check_size_against_quota(l, l->parsed_keys->quota_bytes, 1, e);
+    const uint64_t size = l->parsed_keys->quota_bytes + held_bytes;
+    const int code = check_size_against_quota(l, size, e);
+
+    l->next_quota_check_size = min_u64(2 * size, max_u64(size_limit(l), size + size / 8));
+    return code;
 }
 
 /* ---- The file ---- */
@@ -143,9 +146,7 @@ static int refuse_title_or_extra_column(struct text_parser *l, const char *text,
 
 static int refuse_long_line(struct text_parser *l, uint64_t number, struct ctl_error *e)
 {
-    (void)ctl_fail(e, -RD_ETOO_LARGE,
-                   "line %" PRIu64 ": it has more than %d bytes, which no key and value need",
-                   number, LINE_SIZE_MAX);
+    (void)ctl_fail(e, -RD_ETOO_LARGE, "line %" PRIu64 ": " KEY_TOO_LONG, number, KEY_LINE_MAX);
     return key_list_reject_key(l->parsed_keys, number, e);
 }
 
@@ -208,7 +209,7 @@ static int parse_input_line(struct text_parser *l, const struct text_line *line,
         return 0;
     }
     const int code = key_list_add(l->parsed_keys, &l->key, &l->value, l->reader.line_number, e);
-    return code ? code : check_keys_against_quota(l, e);
+    return code ? code : check_keys_against_quota(l, 0, e);
 }
 
 /* Parses the lines in `in`, and removes them. An incomplete last line stays there if its rest may
@@ -223,28 +224,6 @@ static int parse_buffered_lines(struct text_parser *l, struct buf *in, struct ct
     }
     text_drop_read_lines(&l->reader, in);
     return code;
-}
-
-/* Fails if the JSON that has been read so far is binary or too large. One line of JSON can hold all
- * keys, but none of its strings may be longer than a line of the text format. */
-static int check_partial_json_input(struct text_parser *l, struct buf *in, struct ctl_error *e)
-{
-    const char *text = buf_str(in);
-    uint64_t number = 1;
-
-    if (memchr(text, 0, in->size)) { /* binary input, which may be endless */
-        const char *error = text_check_encoding(in, &number);
-        return refuse_encoding(l, number, error, e);
-    }
-    if (l->parsed_keys->skips_invalid_keys ||
-        strpbrk(text + in->size - LINE_SIZE_MAX - 1, "\"\n")) {
-        return check_size_against_quota(l, in->size, JSON_TIMES, e);
-    }
-    while ((text = strchr(text, '\n'))) {
-        text++;
-        number++;
-    }
-    return refuse_long_line(l, number, e);
 }
 
 /* Opens a file in place of standard input. Returns 0 or -errno. */
@@ -265,30 +244,17 @@ static int fail_reading(const char *name, int code, struct ctl_error *e)
                     err_text(code));
 }
 
-/* Reads until `in` has more than `size` bytes. Returns 1 if it has, 0 if the input has ended, or a
+/* Appends more than the longest line to the input. Returns 1, 0 if the input has ended, or a
  * negative code. */
-static int read_input_chunk(const char *name, uint64_t size, struct buf *in, struct ctl_error *e)
+static int read_input_chunk(struct text_parser *l, struct ctl_error *e)
 {
-    const int code = ctl_read_stdin(in, size + 1);
-
-    return code < 0 ? fail_reading(name, code, e) : code;
-}
-
-/* Reads the input in chunks, and parses the complete lines of a text after each chunk, so that only
- * the keys need memory. Input that may be JSON stays in `in`. */
-static int read_and_parse_chunks(struct text_parser *l, struct buf *in, struct ctl_error *e)
-{
-    int more;
-
-    while ((more = read_input_chunk(l->input_name, in->size + max_u64(LINE_SIZE_MAX, in->size / 2),
-                                    in, e)) > 0) {
-        const bool is_text = l->reader.line_number || !key_json_may_be_json(buf_str(in), in->size);
-
-        if (is_text ? parse_buffered_lines(l, in, e) : check_partial_json_input(l, in, e)) {
-            return e->code;
-        }
+    if (l->bytes_since_key > KEYLESS_SIZE && check_size_against_quota(l, l->bytes_since_key, e)) {
+        return e->code;
     }
-    return more;
+    const int code = ctl_read_stdin(&l->input, l->input.size + KEY_LINE_MAX + 1);
+
+    l->bytes_since_key += KEY_LINE_MAX;
+    return code < 0 ? fail_reading(l->input_name, code, e) : code;
 }
 
 /* Parses the remaining lines at the end of a text. An unterminated last line is parsed after all
@@ -304,42 +270,79 @@ static int parse_last_lines(struct text_parser *l, struct buf *in, struct ctl_er
     return l->unfinished_export_line ? refuse_incomplete_export(l, e) : code;
 }
 
-/* Parses what is left in `in` at the end of the input: the last lines of a text, or the whole
- * JSON. */
-static int parse_remaining_input(struct text_parser *l, struct buf *in, struct ctl_error *e)
+static int parse_text(struct text_parser *l, int more, struct ctl_error *e)
 {
-    const char *text = buf_str(in);
+    while (more > 0) {
+        more = parse_buffered_lines(l, &l->input, e) ? e->code : read_input_chunk(l, e);
+    }
+    return more ? more : parse_last_lines(l, &l->input, e);
+}
 
-    if (l->reader.line_number == 0 && strspn(text, " \t\r\n") == in->size &&
-        !l->parsed_keys->skips_invalid_keys) {
+static bool read_more_json(struct json_stream *s)
+{
+    struct text_parser *l = s->arg;
+
+    buf_drop_front(&l->input, l->input.size - (size_t)(s->end - s->position));
+    const int more = read_input_chunk(l, &l->stream_error);
+    s->position = buf_str(&l->input);
+    s->end = s->position + l->input.size;
+    return more > 0;
+}
+
+static int parse_json(struct text_parser *l, bool has_more, struct ctl_error *e)
+{
+    const char *text = buf_str(&l->input);
+    struct json_stream stream = {text, text + l->input.size, has_more ? read_more_json : NULL, l,
+                                 .line = 1};
+    uint64_t number;
+    /* A chunk may end inside a character. jansson also refuses what this check explains. */
+    const char *error = !has_more || memchr(text, 0, l->input.size)
+                            ? text_check_encoding(&l->input, &number)
+                            : NULL;
+
+    if (error) {
+        return refuse_encoding(l, number, error, e);
+    }
+    const int code = key_json_read(&(struct key_json_input){&stream, check_keys_against_quota},
+                                   l->parsed_keys, e);
+    if (l->stream_error.code) {
+        *e = l->stream_error;
+        return e->code;
+    }
+    return code;
+}
+
+/* Parses the input while it is read, so that only its keys need memory. */
+static int parse_input(struct text_parser *l, struct ctl_error *e)
+{
+    const int more = read_input_chunk(l, e);
+    const char *text = buf_str(&l->input);
+
+    if (more < 0) {
+        return more;
+    }
+    if (!more && strspn(text, " \t\r\n") == l->input.size && !l->parsed_keys->skips_invalid_keys) {
         return ctl_fail(e, -RD_EINVALID,
                         "%s is empty: check that the command that wrote it has succeeded. If it "
                         "may be empty, give --force",
                         l->input_name);
     }
-    if (l->reader.line_number || !key_json_is_json_input(text, in->size)) {
-        return parse_last_lines(l, in, e);
-    }
-    uint64_t number;
-    const char *error = text_check_encoding(in, &number);
-    return error ? refuse_encoding(l, number, error, e)
-                 : key_json_read(text, in->size, l->parsed_keys, e);
+    return key_json_is_json_input(text, l->input.size) ? parse_json(l, more, e)
+                                                       : parse_text(l, more, e);
 }
 
 int key_file_read(struct ctl *ctl, const char *path, struct key_list *out, struct ctl_error *e)
 {
-    struct buf in = BUF_INIT;
     struct text_parser l = {.ctl = ctl,
                             .input_name = path ? path : "standard input",
                             .parsed_keys = out,
-                            .reader = {.input = &in, .line_max = LINE_SIZE_MAX}};
+                            .reader = {.input = &l.input, .line_max = KEY_LINE_MAX}};
     int code = path ? open_as_stdin(path) : 0;
 
-    code = code ? fail_reading(l.input_name, code, e) : read_and_parse_chunks(&l, &in, e);
-    code = code ? code : parse_remaining_input(&l, &in, e);
+    code = code ? fail_reading(l.input_name, code, e) : parse_input(&l, e);
     buf_done(&l.key);
     buf_done(&l.value);
     buf_done(&l.last_comment_lease);
-    buf_done(&in);
+    buf_done(&l.input);
     return code;
 }

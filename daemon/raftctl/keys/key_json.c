@@ -1,26 +1,44 @@
 #include "raftctl/keys/key_json.h"
 
-#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/base64.h"
-#include "base/text.h"
+#include "base/minmax.h"
 #include "client/answer.h"
 #include "client/output.h"
+#include "core/state/state.h"
 
+#define NO_LIST "this JSON is not a list of keys"
 #define EXPECTED "Give the output of etcdctl get -w json, or of raftctl list --json"
 
+enum {
+    FIELDS_MAX = 64,          /* of a list or a key, which need fewer than ten */
+    OTHER_FIELDS_SIZE = 4096, /* of a key's JSON, besides its key and value */
+};
+
+/* What is kept of a list's keys, which are imported while they are read. */
+struct list_summary {
+    uint64_t count;
+    bool has_value, has_permanent_key;
+    bool is_etcd;
+    /* Keys as JSON, while neither etcd's header nor a revision has shown whether they are base64. */
+    struct buf held_keys;
+    uint64_t held_bytes; /* the least that the quota counts for them */
+};
+
 struct key_json_reader {
+    const struct key_json_input *input;
+    struct list_summary list;
     struct key_list *parsed_keys;
     struct ctl_error *error;
     struct buf key, value;
     uint64_t document_line; /* on which the document begins */
     uint64_t keys_read;     /* the number of keys read */
     json_t *truncated_list; /* the last list, if it has more keys than it shows; owned */
-    uint64_t truncated_list_line;
+    uint64_t truncated_list_line, truncated_list_count;
     uint64_t
         maybe_base64_key_line; /* of the first key outside a list that may be etcd's; 0: none */
     uint64_t likely_plain_key_line; /* the same, for a key whose fields are in raftd's order */
@@ -112,9 +130,10 @@ static int import_key(struct key_json_reader *r, const json_t *kv, bool is_etcd)
     }
     if (has_lease(kv)) {
         key_list_skip_leased(r->parsed_keys, r->key.data, r->key.size, 1);
-        return 0;
+    } else if (key_list_add(r->parsed_keys, &r->key, &r->value, r->keys_read, r->error)) {
+        return r->error->code;
     }
-    return key_list_add(r->parsed_keys, &r->key, &r->value, r->keys_read, r->error);
+    return r->input->after_key(r->input->stream->arg, 0, r->error);
 }
 
 /* Returns true if the key's fields are in raftd's order. raftd writes the value before the
@@ -158,13 +177,12 @@ static int import_key_outside_list(struct key_json_reader *r, json_t *kv)
 
 /* Returns true if `list` is the next page of the truncated list `cut`. A page of etcd counts the
  * keys up to the end of the range, and may begin with the last key of the previous page. */
-static bool is_next_page_of_list(const json_t *cut, const json_t *list)
+static bool is_next_page_of_list(const json_t *cut, uint64_t cut_count, const json_t *list)
 {
     const json_t *first = json_array_get(get_field(list, "kvs"), 0);
 
     if (get_field(cut, "header")) {
-        const double left =
-            get_number(cut, "count") - (double)json_array_size(get_field(cut, "kvs"));
+        const double left = get_number(cut, "count") - (double)cut_count;
         return left > 0 &&
                (get_number(list, "count") == left || get_number(list, "count") == left + 1);
     }
@@ -177,7 +195,8 @@ static bool is_next_page_of_list(const json_t *cut, const json_t *list)
 static int check_truncated_list(struct key_json_reader *r, const json_t *next)
 {
     const bool is_whole =
-        !r->truncated_list || (next && is_next_page_of_list(r->truncated_list, next));
+        !r->truncated_list ||
+        (next && is_next_page_of_list(r->truncated_list, r->truncated_list_count, next));
 
     json_decref(r->truncated_list);
     r->truncated_list = NULL;
@@ -190,43 +209,71 @@ static int check_truncated_list(struct key_json_reader *r, const json_t *next)
                                       "--force");
 }
 
-/* Returns true if the list has a permanent key but no value at all. etcd's answer to --keys-only is
- * like that, and so is a list whose values are all empty. */
-static bool lacks_values(const json_t *kvs)
+/* Imports a key of `list`, of which only the fields before the keys have been read. */
+static int import_listed_key(struct key_json_reader *r, const json_t *list, const json_t *kv)
 {
-    bool has_permanent = false;
+    struct list_summary *l = &r->list;
 
-    ANSWER_FOREACH (kv, kvs) {
-        if (get_field(kv, "value")) {
-            return false;
-        }
-        has_permanent = has_permanent || !has_lease(kv);
+    l->count++;
+    l->has_value = l->has_value || get_field(kv, "value");
+    l->has_permanent_key = l->has_permanent_key || !has_lease(kv);
+    l->is_etcd = get_field(list, "header") != NULL;
+    if (l->is_etcd || get_field(list, "revision")) {
+        return import_key(r, kv, l->is_etcd);
     }
-    return has_permanent;
+    const size_t before = l->held_keys.size;
+    const size_t size =
+        json_string_length(get_field(kv, "key")) + json_string_length(get_field(kv, "value"));
+
+    ctl_put_json(kv, &l->held_keys);
+    buf_put_u8(&l->held_keys, '\n');
+    l->held_bytes += max_u64(has_lease(kv) ? 0 : STATE_KEY_COST + size / 4 * 3,
+                             (l->held_keys.size - before) / KEY_ESCAPE_SIZE + 1);
+    return r->input->after_key(r->input->stream->arg, l->held_bytes, r->error);
 }
 
-static int import_key_list(struct key_json_reader *r, json_t *list)
+static int import_held_keys(struct key_json_reader *r, bool is_etcd)
 {
-    const json_t *kvs = get_field(list, "kvs");
+    const char *text = buf_str(&r->list.held_keys);
+    struct json_stream held = {.position = text, .end = text + r->list.held_keys.size};
+    int code = 0;
+
+    if (r->list.count && !r->list.held_keys.size && is_etcd != r->list.is_etcd) {
+        return refuse_input(r, r->document_line,
+                            "this list has raftd's revision before its keys, and etcd's header "
+                            "behind them",
+                            EXPECTED);
+    }
+    while (code == 0 && json_stream_peek(&held) != EOF) {
+        json_t *kv = json_stream_read_value(&held);
+
+        code = import_key(r, kv, is_etcd);
+        json_decref(kv);
+    }
+    return code;
+}
+
+static int finish_key_list(struct key_json_reader *r, json_t *list)
+{
     const bool is_etcd = get_field(list, "header") != NULL;
     int code = check_truncated_list(r, list);
 
-    if (code == 0 && json_array_size(kvs) == 0 && get_number(list, "count") > 0) {
+    if (code == 0 && r->list.count == 0 && get_number(list, "count") > 0) {
         code = refuse_input(r, r->document_line, "this is only the number of the keys",
                             "Get them without --count-only");
     }
-    if (code == 0 && is_etcd && lacks_values(kvs)) {
+    /* etcd's answer to --keys-only is like that, and so is a list whose values are all empty. */
+    if (code == 0 && is_etcd && r->list.has_permanent_key && !r->list.has_value) {
         code =
             refuse_unless_forced(r, r->document_line, "no key of the list has a value",
                                  "Get the keys without --keys-only. If all values are empty, give "
                                  "--force");
     }
-    for (size_t i = 0; code == 0 && i < json_array_size(kvs); i++) {
-        code = import_key(r, json_array_get(kvs, i), is_etcd);
-    }
+    code = code ? code : import_held_keys(r, is_etcd);
     if (answer_is_true(list, "more")) {
         r->truncated_list = json_incref(list);
         r->truncated_list_line = r->document_line;
+        r->truncated_list_count = r->list.count;
     }
     return code;
 }
@@ -253,7 +300,7 @@ static bool is_key_list(const json_t *object)
 static int import_list_or_key(struct key_json_reader *r, json_t *object)
 {
     if (is_key_list(object)) {
-        return import_key_list(r, object);
+        return finish_key_list(r, object);
     }
     if (get_field(object, "mod_revision")) {
         return import_key_outside_list(r, object);
@@ -262,96 +309,108 @@ static int import_list_or_key(struct key_json_reader *r, json_t *object)
         r, r->document_line,
         get_field(object, "error") ? "this JSON is an error message, and has no keys"
         : get_field(object, "kvs") ? "this list has neither etcd's header nor a revision"
-                                   : "this JSON is not a list of keys",
+                                   : NO_LIST,
         EXPECTED);
 }
 
-static int import_document(struct key_json_reader *r, json_t *document)
+/* Reads the elements of the field "kvs". Only the first stays in `list`, to recognize a page. */
+static int read_listed_keys(struct key_json_reader *r, json_t *list)
 {
-    int code = json_is_array(document) ? 0 : import_list_or_key(r, document);
+    struct json_stream *s = r->input->stream;
+    json_t *kvs = json_array(), *kv;
+    int code = 0;
 
-    for (size_t i = 0; code == 0 && i < json_array_size(document); i++) {
-        code = import_list_or_key(r, json_array_get(document, i));
+    (void)json_object_set_new(list, "kvs", kvs);
+    while (code == 0 && json_stream_has_element(s, ']', r->list.count == 0) &&
+           (kv = json_stream_read_value(s))) {
+        if (r->list.count == 0) {
+            (void)json_array_append(kvs, kv);
+        }
+        code = import_listed_key(r, list, kv);
+        json_decref(kv);
     }
     return code;
 }
 
-/* The unread text. jansson gets it in single bytes, so that `position` ends just behind the
- * document. jansson's own position would overflow at 2 GiB. */
-struct unread_text {
-    const char *position, *end;
-    uint64_t line;
-};
-
-static size_t feed_byte_to_parser(void *out, size_t size, void *arg)
+static int read_fields(struct key_json_reader *r, json_t *object)
 {
-    struct unread_text *rest = arg;
+    struct json_stream *s = r->input->stream;
+    json_t *name;
+    int code = 0;
 
-    (void)size;
-    if (rest->position == rest->end) {
-        return 0;
-    }
-    rest->line += *rest->position == '\n';
-    *(char *)out = *rest->position++;
-    return 1;
-}
-
-/* Skips white space and byte order marks, since each document may come from a file of its own.
- * Returns false if the text has ended. */
-static bool skip_blanks(struct unread_text *rest)
-{
-    for (;;) {
-        const size_t bom = text_bom_size(rest->position, (size_t)(rest->end - rest->position));
-
-        if (bom) {
-            rest->position += bom;
-        } else if (rest->position < rest->end && isspace((unsigned char)*rest->position)) {
-            rest->line += *rest->position++ == '\n';
+    while (code == 0 && json_stream_has_element(s, '}', json_object_size(object) == 0) &&
+           (name = json_stream_read_name(s, object))) {
+        if (json_object_size(object) == FIELDS_MAX) {
+            code = refuse_input(r, r->document_line, NO_LIST, EXPECTED);
+        } else if (strcmp(json_string_value(name), "kvs") == 0 && json_stream_accept(s, '[')) {
+            code = read_listed_keys(r, object);
         } else {
-            return rest->position < rest->end;
+            (void)json_object_set_new(object, json_string_value(name), json_stream_read_value(s));
         }
+        json_decref(name);
     }
+    return code;
 }
 
-/* Parses the next JSON document. Integers are read as reals, because etcd's ids need all 64 bits,
- * which jansson's integers lack. */
-static json_t *parse_next_document(struct unread_text *rest, json_error_t *why)
+static int read_list_or_key(struct key_json_reader *r)
 {
-    return json_load_callback(feed_byte_to_parser, rest,
-                              JSON_DISABLE_EOF_CHECK | JSON_DECODE_INT_AS_REAL | JSON_ALLOW_NUL |
-                                  JSON_REJECT_DUPLICATES,
-                              why);
+    struct json_stream *s = r->input->stream;
+    const bool is_object = json_stream_accept(s, '{');
+    json_t *value = is_object ? json_object() : json_stream_read_value(s);
+    int code = is_object ? read_fields(r, value) : 0;
+
+    code = code || s->error ? code : import_list_or_key(r, value);
+    json_decref(value);
+    buf_done(&r->list.held_keys);
+    r->list = (struct list_summary){};
+    return code;
 }
 
-static int read_document(struct key_json_reader *r, struct unread_text *rest)
+static int refuse_unreadable_json(struct key_json_reader *r)
 {
-    char what[JSON_ERROR_TEXT_LENGTH + 40];
-    json_error_t why;
+    const struct json_stream *s = r->input->stream;
+    char what[JSON_ERROR_TEXT_LENGTH + 60];
 
-    r->document_line = rest->line;
-    json_t *document = parse_next_document(rest, &why);
-    if (!document && json_error_code(&why) == json_error_premature_end_of_input) {
+    if (s->error == JSON_STREAM_CUT) {
         return refuse_input(r, r->document_line, "the JSON that begins here ends too early",
                             "Copy the whole file");
     }
-    if (!document) {
-        (void)snprintf(what, sizeof what, "invalid JSON in column %d: %s", why.column, why.text);
-        return refuse_input(r, r->document_line + (uint64_t)why.line - 1, what, EXPECTED);
+    if (s->error == JSON_STREAM_TOO_LONG) {
+        (void)snprintf(what, sizeof what, KEY_TOO_LONG, KEY_LINE_MAX);
+    } else {
+        (void)snprintf(what, sizeof what, "invalid JSON in column %" PRIu64 ": %s", s->column,
+                       s->why);
     }
-    int code = import_document(r, document);
-    json_decref(document);
-    return code;
+    return refuse_input(r, s->line, what, EXPECTED);
 }
 
-int key_json_read(const char *text, size_t size, struct key_list *out, struct ctl_error *e)
+static int read_document(struct key_json_reader *r)
 {
-    struct key_json_reader r = {.parsed_keys = out, .error = e};
-    struct unread_text rest = {text, text + size, 1};
+    struct json_stream *s = r->input->stream;
+    int code = 0;
+
+    r->document_line = s->line;
+    if (json_stream_accept(s, '[')) {
+        for (bool is_first = true; code == 0 && json_stream_has_element(s, ']', is_first);
+             is_first = false) {
+            code = read_list_or_key(r);
+        }
+    } else {
+        code = read_list_or_key(r);
+    }
+    return code || !s->error ? code : refuse_unreadable_json(r);
+}
+
+int key_json_read(const struct key_json_input *input, struct key_list *out, struct ctl_error *e)
+{
+    struct key_json_reader r = {.input = input, .parsed_keys = out, .error = e};
     int code = 0;
 
     out->is_from_json = true;
-    while (code == 0 && skip_blanks(&rest)) {
-        code = read_document(&r, &rest);
+    input->stream->value_max = KEY_LINE_MAX + OTHER_FIELDS_SIZE;
+    input->stream->takes_long_strings = out->skips_invalid_keys;
+    while (code == 0 && json_stream_peek(input->stream) != EOF) {
+        code = read_document(&r);
     }
     code = code ? code : check_truncated_list(&r, NULL);
     if (code == 0 && r.maybe_base64_key_line && !r.has_plain_text_key) {
@@ -369,20 +428,14 @@ int key_json_read(const char *text, size_t size, struct key_list *out, struct ct
     return code;
 }
 
-bool key_json_may_be_json(const char *text, size_t size)
-{
-    struct unread_text rest = {text, text + size, 1};
-
-    return !skip_blanks(&rest) || *rest.position == '{' || *rest.position == '[';
-}
-
 /* Distinguishes JSON from text by the first tab in the first line. In a text, that tab follows the
  * key. In JSON, it is inside the document, or behind a list of keys. */
 bool key_json_is_json_input(const char *text, size_t size)
 {
-    struct unread_text rest = {text, text + size, 1};
+    struct json_stream rest = {.position = text, .end = text + size};
+    const int first = json_stream_peek(&rest);
 
-    if (!key_json_may_be_json(text, size) || !skip_blanks(&rest)) {
+    if (first != '{' && first != '[') {
         return false;
     }
     const char *tab = rest.position;
@@ -392,8 +445,9 @@ bool key_json_is_json_input(const char *text, size_t size)
     if (tab == rest.end || *tab != '\t') {
         return true;
     }
-    json_t *document = parse_next_document(&rest, NULL);
-    const bool is_json = document && (rest.position > tab || is_key_list(document));
+    json_t *document = json_stream_read_value(&rest);
+    const bool is_json = document ? rest.position > tab || is_key_list(document)
+                                  : rest.error == JSON_STREAM_CUT && size > KEY_LINE_MAX;
     json_decref(document);
     return is_json;
 }

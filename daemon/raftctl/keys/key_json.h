@@ -10,17 +10,22 @@
 #ifndef RAFTD_RAFTCTL_KEYS_KEY_JSON_H
 #define RAFTD_RAFTCTL_KEYS_KEY_JSON_H
 
+#include "raftctl/keys/json_stream.h"
 #include "raftctl/keys/key_list.h"
 
-/* Returns true if the text could be the beginning of JSON with keys. */
-bool key_json_may_be_json(const char *text, size_t size);
+struct key_json_input {
+    struct json_stream *stream;
+    /* Is called with the stream's `arg` after each key, and ends the reading by failing.
+     * `held_bytes` is the least that the quota counts for keys that are not in the list yet. */
+    int (*after_key)(void *arg, uint64_t held_bytes, struct ctl_error *e);
+};
 
 /* Returns true if the input is meant as JSON, and not as the text of key_text.h, whose first key
- * may also begin with { or [. */
+ * may also begin with { or [. `text` is the whole input, or more than KEY_LINE_MAX bytes of it. */
 bool key_json_is_json_input(const char *text, size_t size);
 
 /* Parses JSON documents, and adds their keys to `out`. Returns 0, or a negative code and the
  * error. */
-int key_json_read(const char *text, size_t size, struct key_list *out, struct ctl_error *e);
+int key_json_read(const struct key_json_input *input, struct key_list *out, struct ctl_error *e);
 
 #endif

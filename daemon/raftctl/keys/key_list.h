@@ -5,6 +5,14 @@
 #include "base/buf.h"
 #include "base/mem.h"
 #include "client/error.h"
+#include "core/state/command.h"
+
+enum {
+    KEY_ESCAPE_SIZE = 6, /* \u0001 */
+    /* The largest key and value with an escape for each byte, and some blanks. */
+    KEY_LINE_MAX = KEY_ESCAPE_SIZE * (STATE_KEY_MAX + STATE_VALUE_MAX),
+};
+#define KEY_TOO_LONG "it has more than %d bytes, which no key and value need"
 
 struct key_item {
     struct blob *key, *value;

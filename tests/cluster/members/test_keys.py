@@ -153,14 +153,25 @@ def test_import_of_what_does_not_fit(make_cluster):
     assert node.ok("import", stdin=b"b\t" + b"w" * 5001)["imported"] == 1, "a value that is replaced frees its space"
 
 
-@pytest.mark.parametrize("source, words", [
-    ("seq -f '%.0f\t1' inf", "too large for storage.state_max_bytes, which is 20971520"),
-    ("""yes '{"key": "a", "value": "1"}'""", "too large for storage.state_max_bytes"),
-    ("yes | tr -d '\n'", "line 1: it has more than 6316032 bytes"),
-    ("cat /dev/zero", "NUL byte")], ids=["keys", "json", "one line", "zeros"])
-def test_import_refuses_an_endless_input(make_cluster, source, words):
-    node = make_cluster(1, options={"storage.state_max_bytes": "20M"}).formed()[1]
-    script = f'{source} | head -c 200M | "$@"; echo "${{PIPESTATUS[@]: -2}}"'  # `head` protects the machine
+TOO_LARGE = "too large for storage.state_max_bytes, which is 8388608"
+LISTED_KEYS = """seq -f '{"key":"%08.0f","value":"MQ=="},' 10000000 inf"""
+
+
+@pytest.mark.parametrize("source, words, options", [
+    ("seq -f '%.0f\t1' inf", TOO_LARGE, ""),
+    ("seq -f '%.0f\t1' inf", TOO_LARGE, "--force"),
+    ("""seq -f '{"key":"%.0f","value":"1","mod_revision":1}' inf""", TOO_LARGE, ""),
+    (f"""echo '[{{"header":{{}},"kvs":['; {LISTED_KEYS}""", TOO_LARGE, "--force"),
+    (f"""echo '{{"kvs":['; {LISTED_KEYS}""", TOO_LARGE, ""),
+    ("yes | tr -d '\n'", "line 1: it has more than 6316032 bytes", ""),
+    ("yes | tr -d '\n'", TOO_LARGE, "--force"),
+    ("""printf '{"key":"'; yes | tr -d '\n'""", TOO_LARGE, "--force"),
+    ("cat /dev/zero", "NUL byte", "")],
+    ids=["keys", "forced keys", "json", "list", "unknown list", "line", "forced line", "forced string", "zeros"])
+def test_import_refuses_an_endless_input(make_cluster, source, words, options):
+    node = make_cluster(1, options={"storage.state_max_bytes": "8M"}).formed()[1]
+    size = "90M" if "yes" in source else "20M"  # `head` protects the machine
+    script = f'{{ {source}; }} | head -c {size} | "$@" {options}; echo "${{PIPESTATUS[@]: -2}}"'
     done = node.run("import", prefix=("bash", "-c", script, "bash"), text=True)
     assert done.stderr.startswith("raftctl: import: ") and words in done.stderr
     assert done.stdout.split() == ["141", "1"] and node.ok("list")["kvs"] == []
@@ -200,13 +211,13 @@ def test_import_counts_only_the_keys_that_it_keeps(make_cluster, end):
     assert done.returncode == 1 and b"too large for storage.state_max_bytes" in done.stderr
 
 
-def test_import_takes_large_json_by_force(make_cluster):
-    """Below 64 MiB, no quota refuses an input by its size."""
+def test_import_takes_json_that_is_far_larger_than_its_keys(make_cluster):
+    """Blanks, repeated keys and keys with a lease need no space. The keys cross the chunks of the input."""
     node = make_cluster(1, options={"storage.state_max_bytes": "1M"}).formed()[1]
-    document = b'{"key": "a", "value": "1", "mod_revision": 1}' + b" " * (1 << 20)
-    assert node.ok("import", stdin=document * 60)["imported"] == 60
-    assert b"too large for" in node.run("import", stdin=document * 110).stderr
-    assert node.ok("import", "--force", stdin=document * 110)["imported"] == 110
+    kvs = [{"key": f"k{n}" if n % 2 else "a", "value": f"{n:>300000}", "lease": str(n % 2)} for n in range(50)]
+    document = json.dumps({"revision": 1, "kvs": kvs}).encode() + b" " * (60 << 20)
+    answer = node.ok("import", stdin=document)
+    assert (answer["imported"], answer["skipped"], node.ok("get", "a")["value"]) == (25, 25, kvs[48]["value"])
 
 
 def test_a_list_above_the_size_of_a_reply(single):

@@ -22,6 +22,8 @@ struct row {
 };
 
 static const struct row accepted[] = {
+    {"{'kvs':[{'key':'YQ==','value':'MQ=='},{'key':'Yg=='}],'header':{}}", "a=1 b= "},
+    {"{'kvs':[{'key':'YQ==','value':'\\u0001'}],'more':false,'revision':1}", "YQ===\\x01 "},
     {ETCD ",'kvs':[" A "," B "],'count':2}\n", "a=1 b=1 "},
     {ETCD "}", ""},
     {ETCD ",'kvs':null,'count':'0','more':false}", ""},
@@ -73,8 +75,27 @@ static const struct row refused[] = {
      "line 2: the JSON that begins here ends too early"},
     {OURS("name") "\n" OURS("port") "\n", "line 1: all keys and values could be base64"},
     {ETCD "}\n{\n'a':1,,", "line 3: invalid JSON"},
+    {"{'revision':1,'kvs':[] 'more':true}", "column 24: ',' or '}' expected"},
+    {"{'revision':1,'kvs':[],'kvs':[]}", "duplicate"},
+    {"{'revision':1,'kvs':[{'key':'a','value':'1'},]}", "invalid JSON"},
+    {"{'revision':1,'kvs':[{'key':'a','value':'1'}", "ends too early"},
+    {"{'revision':1,'kvs':[{'key':'YQ==','value':''}],'header':{}}", "header behind them"},
     {ETCD "}\nError: context deadline exceeded", "line 2: invalid JSON"},
 };
+
+static bool read_few_bytes(struct json_stream *s)
+{
+    const struct buf *json = s->arg;
+    const ptrdiff_t left = (const char *)json->data + json->size - s->end;
+
+    s->end += left < 3 ? left : 3;
+    return left > 3;
+}
+
+static int accept_size(void *, uint64_t, struct ctl_error *)
+{
+    return 0;
+}
 
 /* `got` gets the keys, or the error. */
 static int read_text(const char *text, struct buf *got)
@@ -87,7 +108,8 @@ static int read_text(const char *text, struct buf *got)
         buf_put_u8(&json, *c == '\'' ? '"' : (uint8_t)*c);
     }
     assert_true(key_json_is_json_input(buf_str(&json), json.size));
-    int code = key_json_read(buf_str(&json), json.size, &list, &e);
+    struct json_stream stream = {buf_str(&json), buf_str(&json), read_few_bytes, &json, .line = 1};
+    int code = key_json_read(&(struct key_json_input){&stream, accept_size}, &list, &e);
     for (uint32_t i = 0; code == 0 && i < list.count; i++) {
         terminal_put_escaped(got, list.items[i].key->data, list.items[i].key->size);
         buf_put_u8(got, '=');
