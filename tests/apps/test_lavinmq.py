@@ -112,7 +112,7 @@ def test_nodes_with_all_endpoints_go_on(make_cluster, how):
 def install_check(node, life):
     (node.dir / ".clustering_id").write_text(lavinmq.base36(int(life.arguments[0])))
     return add_check(node, f"PATH={RAFTCTL.parent}:$PATH RAFTCTL_SOCKET={node.sock} LAVINMQ_DATADIR={node.dir} "
-                           f"LAVINMQ_CONFIGURATION_DIRECTORY={node.dir} "
+                           f"LAVINMQ_CONFIGURATION_DIRECTORY={node.dir} RAFTD_TEST_PROC=/none "
                            f"{shipped.share('maintain.d/lavinmq')} $1")
 
 

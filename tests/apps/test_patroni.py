@@ -125,7 +125,8 @@ def test_the_primary_goes_only_when_its_rebooted_replica_streams(api_trio):
         replica = next(database for database in databases if database is not primary)
         first, second, _ = api_trio
         for node, database in ((first, replica), (second, primary)):
-            add_check(node, f"PATRONICTL_CONFIG_FILE={database.conf} {shipped.share('maintain.d/patroni')} $1")
+            add_check(node, f"RAFTD_TEST_PROC=/none PATRONICTL_CONFIG_FILE={database.conf} "
+                            f"{shipped.share('maintain.d/patroni')} $1")
         maintain(first, "--reboot").ends()
         waiting = maintain(second, "--reboot")
         replica.end_patroni(signal.SIGTERM)
@@ -252,11 +253,11 @@ def _check(tmp_path):
             self.end_headers()
             self.wfile.write(json.dumps(answers[self.path]).encode())
 
-    def check(members, settings, *python, trusts=True):
-        answers.update({f"/{name}": member for name, member in members.items()})
+    def check(members, settings, *python, trusts=True, name="a"):
+        answers.update({f"/{each}": member for each, member in members.items()})
         answers["/config"] = settings
-        answers["/cluster"] = {"members": [{"name": name, "api_url": f"https://{address}/{name}"} for name in members]}
-        config = {"name": "a", "restapi": {"listen": address, "certfile": "any"},
+        answers["/cluster"] = {"members": [{"name": each, "api_url": f"https://{address}/{each}"} for each in members]}
+        config = {"name": name, "restapi": {"listen": address, "certfile": "any"},
                   "ctl": {"cacert": str(tmp_path / "ca.crt")} if trusts else {}}
         (tmp_path / "config.yml").write_text(json.dumps(config))
         return subprocess.run([*python, shipped.share("patroni-check.py"), "before"], capture_output=True,
@@ -299,6 +300,15 @@ def test_the_standing_check_asks_each_member(check, members, settings, words):
 def test_the_standing_check_verifies_the_certificate(check):
     done = check({"a": as_primary("b"), "b": as_replica()}, {}, trusts=False)
     assert done.returncode and "CERTIFICATE_VERIFY_FAILED" in done.stderr
+
+
+def test_the_standing_check_finds_its_member_by_the_address(check):
+    assert "patroni is the primary" in check({"patroni": as_primary(), "b": as_replica()}, {}, name=None).stderr
+    assert "has no name" in check({"a": as_primary(), "b": as_replica()}, {}, name=None).stderr
+
+
+def test_the_standing_check_names_a_member_that_does_not_answer(check):
+    assert "b does not answer at https://" in check({"a": as_primary("b"), "b": 0}, {}).stderr
 
 
 def test_the_standing_check_runs_on_the_oldest_python(check):

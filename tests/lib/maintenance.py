@@ -27,7 +27,8 @@ def environment(node, proof: str = SHORT_PROOF) -> dict[str, str]:
             (fakes / name).write_text(f"#!/bin/sh\n{text.format(dir=fakes)}\n")
             (fakes / name).chmod(0o755)
     return {**os.environ, "PATH": f"{fakes}:{os.environ['PATH']}", "RAFTCTL_MAINTAIN_DIR": str(record(node).parent),
-            "RAFTCTL_MAINTAIN_CHECKS": str(node.dir / "checks"), "RAFTCTL_MAINTAIN_PROOF": proof}
+            "RAFTCTL_MAINTAIN_CHECKS": str(node.dir / "checks"), "RAFTCTL_MAINTAIN_PROOF": proof,
+            "RAFTD_TEST_PROC": str(node.dir / "proc")}  # the processes of other tests are not on this node's host
 
 
 def record(node) -> pathlib.Path:
