@@ -69,6 +69,7 @@ struct query_answer { /* raftd's response to a query, or a message of a stream *
     uint64_t lease, ttl_ms, revision;
     bool holds_claim;
     uint64_t fence, remaining_ms, term;
+    uint64_t election_timeout_ms; /* of the answer to `hold`; 0 if it has none */
     uint32_t node, leader;
     const char *cluster_id; /* NULL if the cluster has no id */
     const char *

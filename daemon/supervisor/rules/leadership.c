@@ -7,8 +7,9 @@
 #include "supervisor/rules/step.h"
 
 enum {
-    ANSWER_MS = 10000, /* how long a release waits for the answer to a pending request */
-    RELEASE_MS = 500,  /* for the answer to `release` */
+    ANSWER_MS = 10000,         /* how long a release waits for the answer to a pending request */
+    RELEASE_MS = 500,          /* for the answer to `release` */
+    ELECTION_TIMEOUT_MS = 500, /* raftd's default, for an answer that names none */
 };
 
 /* Sends `hold`, and opens the `watch` stream if none is open. `hold` comes first, so that raftd
@@ -38,6 +39,22 @@ static void handle_stream_message(const struct step *x)
     }
 }
 
+/* Schedules the next `hold` of a waiting exec. The stream only makes it ask sooner, so a change that
+ * the stream does not show delays the start by at most one election timeout. That includes the end
+ * of its wait for its name. */
+static void continue_wait(const struct step *x)
+{
+    const struct query_answer *a = &x->event->answer;
+
+    if (x->supervisor->is_duplicate_exec && !a->is_duplicate_exec && a->holder_description) {
+        x->supervisor->is_duplicate_exec = false;
+        STEP_PRINT(x->supervisor->holder_description, "%s", a->holder_description);
+    }
+    deadline_renew_by(&x->tenure->deadline,
+                      x->now +
+                          (a->election_timeout_ms ? a->election_timeout_ms : ELECTION_TIMEOUT_MS));
+}
+
 static enum deadline_decision handle_hold_answer(const struct step *x)
 {
     const struct query_answer *a = &x->event->answer;
@@ -47,7 +64,9 @@ static enum deadline_decision handle_hold_answer(const struct step *x)
     if (a->grace_limit_setting) {
         STEP_PRINT(x->tenure->grace_limit_setting, "%s", a->grace_limit_setting);
     }
-    if (decision == DEADLINE_LOST && a->holds_claim) {
+    if (decision == DEADLINE_NONE) {
+        continue_wait(x);
+    } else if (decision == DEADLINE_LOST && a->holds_claim) {
         STEP_PRINT(x->supervisor->holder_description, "this node leads with fence %" PRIu64 " now",
                    a->fence);
     } else if (decision == DEADLINE_LOST && a->holder_description) {

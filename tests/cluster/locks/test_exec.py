@@ -8,9 +8,10 @@ import subprocess
 import time
 
 import pytest
-from exec_jobs import (FAILED, LOST, NOT_FOUND, NOT_RUNNABLE, STUBBORN, WAITED, Exec, Scanner, comm, give_up, run,
-                       told_of)
+from exec_jobs import (FAILED, LOST, NOT_FOUND, NOT_RUNNABLE, STUBBORN, WAITED, Exec, Scanner, comm, give_up,
+                       on_sigterm, run, told_of)
 from harness import CALM, SLOWDOWN, timeout_for, process_state, wait_until
+from lock_jobs import until_file
 from timing import Stopwatch, require_timed
 
 T_S = 3  # raft.election_timeout: the load of the machine does not end a lease early
@@ -165,6 +166,26 @@ def test_waits_for_raftd(make_cluster):
         assert job.wait() == 0 and job.out == "ran\n"
         assert job.err.count("waiting for raftd") == 1
         assert re.search(r"this node leads with fence \d+: running sh", job.err)
+
+
+@pytest.mark.slow
+def test_a_waiting_exec_starts_after_a_handover_has_failed(trio, tmp_path):
+    """The stream shows no change when a slow handover ends."""
+    leader = trio.leader()
+    target = trio.others(leader)[0]
+    slow = on_sigterm(f"{until_file(tmp_path / 'saved')}; exit", ready="echo ready")
+    with Exec(leader, "sh", "-c", slow, options=NO_HURRY) as billing, Exec(leader, "sleep", "1d") as mail:
+        wait_until(lambda: billing.out and mail.commands(), 10, "both programs run")
+        with subprocess.Popen(leader.command("transfer", target.id)) as transfer:
+            assert mail.wait() == LOST
+            wait_until(lambda: leader.status()["is_leader"], 10, "the stop is so slow that the leader claims again")
+            with Exec(leader, "sleep", "1d") as restarted:
+                restarted.said("waiting until")
+                target.kill()
+                wait_until(lambda: not told_of(target)["connected"], 10, "the leader has lost the target")
+                (tmp_path / "saved").touch()
+                assert transfer.wait(timeout_for(30)) != 0
+                restarted.running()
 
 
 @pytest.mark.slow

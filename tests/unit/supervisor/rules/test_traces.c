@@ -133,6 +133,7 @@ static struct supervisor_event event_of(const char *line, const char *text)
                    .holds_claim = has(line, "holds"),
                    .fence = number(line, "fence=", 0),
                    .remaining_ms = number(line, "remaining=", 0),
+                   .election_timeout_ms = number(line, "election=", 0),
                    .cluster_id = has(line, "other-cluster") ? "b" : "a",
                    .holder_description = text ? text : "a host has it",
                    .is_asked_to_step_down = has(line, "asked"),
