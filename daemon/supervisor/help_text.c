@@ -3,11 +3,12 @@
 #include "core/node/locks/lock_words.h"
 
 #define ABOUT_DESCENDANTS                                                                          \
-    "If a job exits by itself with 0, raftctl waits for the processes left in its session, and "   \
-    "then stops the detached ones. In all other cases, it stops whatever CMD leaves behind. A "    \
+    "If a job exits by itself with 0, raftctl waits for its background processes. When none of "   \
+    "them has used processor time for 10s, it stops those that have left the job's session. A "    \
     "service (a named exec, or a lock with a check, an address or a lock file) must stay in the "  \
-    "foreground. If it exits with 0 and leaves processes behind, raftctl fails with 125, or with " \
-    "75 if CMD has run for 10s.\n\n"
+    "foreground. If it exits with 0 and its processes still run 2s later, raftctl stops them and " \
+    "fails with 125, or with 75 if CMD has run for 10s. If CMD fails or is stopped, raftctl "      \
+    "stops whatever it leaves behind.\n\n"
 #define ABOUT_SIGNALS                                                                              \
     "raftctl forwards HUP, INT, QUIT, USR1, USR2, ALRM, TERM and WINCH to CMD, and keeps running " \
     "if ^Z stops CMD. Without a terminal, it also forwards CONT, and forwards TSTP as STOP. If "   \
@@ -152,8 +153,9 @@ const char once_details[] =
     "then exits with 124, or with 0 if this period's run is still in progress. With --retry, give "
     "--wait-timeout 0 if the timer fires many times per period. Even then raftctl waits 0.25s, or "
     "up to 2s in a slow cluster, because a faster host may be about to record its start.\n\n"
-    "If CMD exits with 0, the run lasts until the processes left in its session have ended. "
-    "Detached processes are then stopped.\n\n" ABOUT_STATUSES;
+    "If CMD exits with 0, the run lasts until its background processes have ended. When none of "
+    "them has used processor time for 10s, those that have left its session are "
+    "stopped.\n\n" ABOUT_STATUSES;
 
 const struct help_term once_statuses[] = {
     {"0", "Another call has started this period's run, so CMD was skipped."},

@@ -351,7 +351,7 @@ static struct spawn build_spawn_settings(struct loop *l)
         last++;
     }
     return (struct spawn){.signal_mask = l->context.signal_relay.original_mask,
-                          .waits_for_descendants = l->plan.is_job,
+                          .is_job = l->plan.is_job,
                           .title = program_invocation_name,
                           .title_size = (size_t)(*last + strlen(*last) - program_invocation_name),
                           .on_raftctl_died = l->plan.candidate.name ? clean_up_after_raftctl : NULL,

@@ -11,6 +11,7 @@
 #include "client/client.h"
 #include "client/output.h"
 #include "supervisor/process/pin.h"
+#include "supervisor/rules/exit_wait.h"
 
 enum {
     CGROUP_POLL_MS_MIN = 10,
@@ -157,26 +158,21 @@ static enum release_cause release_cause_after_exit(const struct resource_context
     return has_failed ? ENDING_DIED : ENDING_RELEASED;
 }
 
-/* Handles the processes that were stopped after the program had exited by itself with 0. For a job
- * they were only helpers. A service has probably started its daemon in the background, so it has
- * failed. A restart cannot repair that, unless the program had run in the foreground for a
- * while. */
+/* Reports the failure of a service that has exited by itself with 0 and left processes behind. It
+ * has probably started its daemon in the background. A restart cannot repair that, unless the
+ * program had run in the foreground for a while. */
 static void report_leftovers(struct program *p, const struct resource_context *c)
 {
     struct resource *r = &p->resource;
     const char *name = supervisor_program_name(c->supervisor), *left = c->job.leftovers.text;
 
-    if (c->spawn.waits_for_descendants) {
-        ctl_warn(c->invocation->command->name,
-                 "%s has exited, so its detached processes were stopped: %s", name, left);
-        return;
-    }
     (void)ctl_fail(&r->error, -RD_EINVALID,
                    "%s has exited with 0, and the processes that it left behind were stopped: %s. "
                    "Run the program in the foreground, so that raftctl can supervise it",
                    name, left);
-    r->error.exit_status =
-        mono_now_ms() < p->started_at + DAEMONIZE_MS ? SUPERVISOR_FAILED : SUPERVISOR_LOST;
+    r->error.exit_status = mono_now_ms() < p->started_at + DAEMONIZE_MS + EXIT_WAIT_SERVICE_MS
+                               ? SUPERVISOR_FAILED
+                               : SUPERVISOR_LOST;
     resource_report_error(r, EVENT_DOWN)->release_cause = ENDING_DIED;
     resource_report_cause(r, &(struct cause){.code = CAUSE_DAEMONIZED});
 }
@@ -263,6 +259,19 @@ static void print_descendant_wait(struct program *p, const struct resource_conte
     }
 }
 
+/* Names the detached processes of a job that the guardian has just stopped. That is no failure. */
+static void warn_of_stopped_helpers(struct resource_context *c)
+{
+    if (c->spawn.is_job && c->job.leftovers.text[0]) {
+        ctl_warn(c->invocation->command->name,
+                 "%s has exited, and its processes have been idle for %ds, so the detached ones "
+                 "were stopped: %s",
+                 supervisor_program_name(c->supervisor), EXIT_WAIT_IDLE_MS / 1000,
+                 c->job.leftovers.text);
+        c->job.leftovers.text[0] = 0;
+    }
+}
+
 /* Forwards a signal to the program. A stop may take long, so a second Ctrl-C during the stop kills
  * the program. */
 static void forward_signal(struct program *p, struct resource_context *c, int number)
@@ -290,6 +299,7 @@ static void poll_program_resource(struct resource *r, struct resource_context *c
     }
     job_poll_guardian(j, mono_now_ms());
     print_descendant_wait(p, c);
+    warn_of_stopped_helpers(c);
     if (report_event_once(p, EVENT_EXPIRED, j->has_expired || j->missed_start_deadline)) {
         r->pending_event.error.text =
             j->has_expired ? NULL : "the lease ended before it was started";

@@ -14,6 +14,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/minmax.h"
+
 int family_open(struct family *f)
 {
     f->count = f->ignored_count = 0;
@@ -118,19 +120,24 @@ struct process_facts {
     char name[16];
     pid_t parent; /* 0 if unknown */
     bool is_zombie;
+    uint64_t cpu_ticks;   /* its processor time, with that of the children that it has reaped */
+    uint64_t start_ticks; /* since the boot */
 };
 
-/* Returns the name, parent and zombie state of a process from its file "stat". The line is "PID
+/* The numbers of fields in proc_pid_stat(5). */
+enum { STAT_PPID = 4, STAT_UTIME = 14, STAT_CSTIME = 17, STAT_STARTTIME = 22 };
+
+/* Returns the facts about a process from its file "stat". The line is "PID
  * (NAME) STATE PARENT ...", and NAME may contain anything. */
 static struct process_facts read_process_stat(int process)
 {
     struct process_facts facts = {.name = "a process"};
-    char line[128] = "";
+    char line[512] = "";
     int fd = openat(process, "stat", O_RDONLY | O_CLOEXEC);
 
     (void)!read(fd, line, sizeof line - 1);
     (void)close(fd);
-    const char *name = strchr(line, '('), *end = strrchr(line, ')');
+    char *name = strchr(line, '('), *end = strrchr(line, ')');
     if (!name || !end || strlen(end) <= strlen(") S ")) {
         return facts;
     }
@@ -138,7 +145,18 @@ static struct process_facts read_process_stat(int process)
         (void)snprintf(facts.name, sizeof facts.name, "%.*s", (int)(end - name - 1), name + 1);
     }
     facts.is_zombie = end[strlen(") ")] == 'Z';
-    facts.parent = (pid_t)strtol(end + strlen(") S "), NULL, 10);
+    end += strlen(") S ");
+    for (int field = STAT_PPID; field <= STAT_STARTTIME; field++) {
+        const uint64_t value = strtoull(end, &end, 10);
+
+        if (field == STAT_PPID) {
+            facts.parent = (pid_t)value;
+        } else if (field >= STAT_UTIME && field <= STAT_CSTIME) {
+            facts.cpu_ticks += value;
+        } else if (field == STAT_STARTTIME) {
+            facts.start_ticks = value;
+        }
+    }
     return facts;
 }
 
@@ -158,20 +176,33 @@ static int open_descendant(const struct family *f, uint32_t i)
     return process;
 }
 
-/* Signals the descendants that are in `group`, or outside it if `inside` is false. Parents come
- * first, so that they start no more processes. Their children are listed before the signal, which
- * may end the parent. Direct children get the signal even if /proc hides them. */
-static void signal_each(struct family *f, int number, pid_t group, bool inside)
+struct selection {
+    enum { SELECT_IN_GROUP, SELECT_OUTSIDE_GROUP, SELECT_DETACHED } kind;
+    pid_t id;            /* the process group, or the session for SELECT_DETACHED */
+    uint64_t last_start; /* SELECT_DETACHED leaves out the processes that started later */
+};
+
+static bool is_selected(const struct selection *s, pid_t pid, int process)
+{
+    if (s->kind == SELECT_DETACHED) {
+        return getsid(pid) != s->id && read_process_stat(process).start_ticks <= s->last_start;
+    }
+    return (getpgid(pid) == s->id) == (s->kind == SELECT_IN_GROUP);
+}
+
+/* Signals the selected descendants. Parents come first, so that they start no more processes. Their
+ * children are listed before the signal, which may end the parent. Direct children get the signal
+ * even if /proc hides them. */
+static void signal_each(struct family *f, int number, const struct selection *s)
 {
     list_children(f);
     const uint32_t children = f->count;
     for (uint32_t i = 0; i < f->count; i++) {
-        bool is_meant = (getpgid(f->pids[i]) == group) == inside;
         int process = open_descendant(f, i);
         if (process >= 0) {
             add_children(f, process);
         }
-        if (is_meant) {
+        if (is_selected(s, f->pids[i], process)) {
             (void)(i < children ? kill(f->pids[i], number)
                                 : syscall(SYS_pidfd_send_signal, process, number, NULL, 0));
         }
@@ -181,12 +212,20 @@ static void signal_each(struct family *f, int number, pid_t group, bool inside)
 
 void family_signal(struct family *f, int number, pid_t except)
 {
-    signal_each(f, number, except ? except : -1, false);
+    signal_each(f, number,
+                &(struct selection){.kind = SELECT_OUTSIDE_GROUP, .id = except ? except : -1});
 }
 
 void family_signal_group(struct family *f, int number, pid_t group)
 {
-    signal_each(f, number, group, true);
+    signal_each(f, number, &(struct selection){.kind = SELECT_IN_GROUP, .id = group});
+}
+
+void family_signal_detached(struct family *f, int number, pid_t session, uint64_t last_start)
+{
+    signal_each(
+        f, number,
+        &(struct selection){.kind = SELECT_DETACHED, .id = session, .last_start = last_start});
 }
 
 static void add_name(struct family_names *names, const char *name)
@@ -204,12 +243,12 @@ static void add_name(struct family_names *names, const char *name)
     }
 }
 
-/* Returns the names of the descendants in `session`, without `except`. A direct child counts until
- * it is reaped, because its own children may have been inherited after the list was read. Other
- * zombies do not count, because their parents may never reap them. */
-struct family_names family_names(struct family *f, pid_t session, pid_t except)
+/* Scans the descendants. A direct child is named until it is reaped, because its own children may
+ * have been inherited after the list was read. Other zombies are not named, because their parents
+ * may never reap them. */
+struct family_scan family_scan(struct family *f, pid_t session, pid_t except)
 {
-    struct family_names names = {""};
+    struct family_scan scan = {0};
 
     list_children(f);
     const uint32_t children = f->count;
@@ -218,15 +257,20 @@ struct family_names family_names(struct family *f, pid_t session, pid_t except)
         const struct process_facts facts = read_process_stat(process);
         const bool exists = i < children || (process >= 0 && !facts.is_zombie);
 
-        if (exists && f->pids[i] != except && (!session || getsid(f->pids[i]) == session)) {
-            add_name(&names, facts.name);
+        scan.activity += ((uint64_t)f->pids[i] << 32) + facts.cpu_ticks;
+        scan.last_start = max_u64(scan.last_start, facts.start_ticks);
+        if (exists && f->pids[i] != except) {
+            add_name(&scan.names, facts.name);
+            if (getsid(f->pids[i]) != session) {
+                add_name(&scan.detached_names, facts.name);
+            }
         }
         if (process >= 0) {
             add_children(f, process);
             (void)close(process);
         }
     }
-    return names;
+    return scan;
 }
 
 /* ---- Control groups ---- */

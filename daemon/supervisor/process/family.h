@@ -45,9 +45,17 @@ struct family_names { /* process names, separated by commas. Names that do not f
     char text[80];
 };
 
-/* Returns the names of the descendants in this session (0: in any session), without the process
- * `except`. The text is empty if there is no such descendant. */
-struct family_names family_names(struct family *f, pid_t session, pid_t except);
+struct family_scan {
+    struct family_names names;
+    struct family_names detached_names; /* of those outside the session */
+    uint64_t last_start; /* when the newest descendant started, in clock ticks since the boot */
+    uint64_t activity;   /* changes when one starts, ends, or has used another clock tick */
+};
+
+/* Describes the descendants, without the process `except`. */
+struct family_scan family_scan(struct family *f, pid_t session, pid_t except);
+/* Signals the descendants outside `session` that had started by the `last_start` of a scan. */
+void family_signal_detached(struct family *f, int number, pid_t session, uint64_t last_start);
 
 /* Writes the path of this process's control group (cgroup2) to `path`. Returns false if it is
  * unknown, or is the root group, which never ends. */

@@ -14,18 +14,16 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/minmax.h"
 #include "base/mono.h"
 #include "supervisor/process/pin.h"
 #include "supervisor/process/relay.h"
+#include "supervisor/rules/exit_wait.h"
 
 /* Between two SIGKILLs, because a process may have forked before the first. */
 enum { SWEEP_MS = 5 };
 
-/* A descendant that leaves the job's session sends no signal, so the guardian polls. The interval
- * grows with the wait, up to this limit. The first report comes only after SETTLE_MS, because most
- * descendants end or detach at once. */
-enum { POLL_MS_MAX = 250, SETTLE_MS = 200 };
+/* A job's wait is reported only after this time, because most descendants end at once. */
+enum { SETTLE_MS = 200 };
 
 #define GUARDIAN_NAME "exec-guard"
 
@@ -105,7 +103,10 @@ struct guardian {
     int timer;                   /* a timerfd */
     int sigchld_fd;              /* a signalfd for SIGCHLD */
     int kill_on_exit_sockets[2]; /* see kill_group_on_exit(); zeros if there is none */
-    pid_t program_pid;           /* the program's pid, and its process group if it has one */
+    pid_t program_pid;           /* not valid after the program has exited */
+    pid_t own_group; /* the program's pid as the id of a group, while that cannot be reused; or 0 */
+    pid_t kept_child; /* the child that reserves `own_group`, and is never reaped; or 0 */
+    pid_t last_group, last_session; /* the program's, when it exited */
     pid_t raftctls_group;
     int raftctls_nice;
     uint64_t grace_ms;
@@ -113,13 +114,15 @@ struct guardian {
     uint64_t sigterm_sent_at; /* when SIGTERM was sent; 0 if not yet */
     bool is_orphaned;         /* raftctl has ended */
     bool has_sent_sigkill;    /* SIGKILL was sent */
-    bool has_program_exited;  /* the program itself has ended, and is not reaped */
+    bool has_program_exited;  /* the program itself has ended */
     int status;               /* its exit status, if it has ended */
     int signal;               /* the signal that has ended it; 0 if none */
-    uint64_t ended_at;
-    bool is_job;                             /* as in struct spawn */
-    bool was_asked_to_end;                   /* a SIGTERM was forwarded */
-    bool has_reported_end;                   /* GUARD_ENDED was reported */
+    struct exit_wait wait;
+    uint64_t last_terminated_start; /* `last_start` of the scan before EXIT_WAIT_TERMINATE */
+    bool has_terminal;              /* as in struct spawn */
+    bool is_job;                    /* as in struct spawn */
+    bool was_asked_to_end;          /* a SIGTERM was forwarded */
+    bool has_reported_end;          /* GUARD_ENDED was reported */
     struct family_names awaited_descendants; /* as in the last GUARD_WAITING */
     bool has_watchdog;
     timer_t watchdog; /* see start_watchdog() */
@@ -178,6 +181,13 @@ static void end_watchdog(struct guardian *g)
     }
 }
 
+static void signal_own_group(const struct guardian *g, int number)
+{
+    if (g->own_group) {
+        (void)kill(-g->own_group, number);
+    }
+}
+
 /* Sends SIGTERM to all processes of the program, one by one to those outside its group. SIGCONT
  * follows, because a stopped process does not handle SIGTERM. */
 static void terminate(struct guardian *g, uint64_t now)
@@ -186,14 +196,14 @@ static void terminate(struct guardian *g, uint64_t now)
 
     g->sigterm_sent_at = now;
     for (size_t i = 0; g->program_pid && i < sizeof signals / sizeof signals[0]; i++) {
-        (void)kill(-g->program_pid, signals[i]);
-        family_signal(&g->descendants, signals[i], g->program_pid);
+        signal_own_group(g, signals[i]);
+        family_signal(&g->descendants, signals[i], g->own_group);
     }
 }
 
 static void kill_all(struct guardian *g)
 {
-    (void)kill(-g->program_pid, SIGKILL);
+    signal_own_group(g, SIGKILL);
     family_signal(&g->descendants, SIGKILL, 0);
     if (!g->has_sent_sigkill) {
         g->has_sent_sigkill = true;
@@ -214,8 +224,8 @@ static uint64_t sigkill_due_at(const struct guardian *g)
 
 static void signal_group(struct guardian *g, pid_t group, int number)
 {
-    if (group == g->program_pid) {
-        (void)kill(-group, number);
+    if (g->own_group && group == g->own_group) {
+        signal_own_group(g, number);
     } else {
         family_signal_group(&g->descendants, number, group);
     }
@@ -228,7 +238,7 @@ static void signal_group(struct guardian *g, pid_t group, int number)
 static void forward_signal(struct guardian *g, const struct guard_command *o)
 {
     const struct relay_rule *rule = relay_rule(o->signal_number);
-    pid_t group = getpgid(g->program_pid);
+    pid_t group = g->has_program_exited ? g->last_group : getpgid(g->program_pid);
 
     g->was_asked_to_end |= o->signal_number == SIGTERM;
     if (!relay_consume_pending(o->signal_number) && o->was_sent_to_group &&
@@ -241,8 +251,8 @@ static void forward_signal(struct guardian *g, const struct guard_command *o)
     }
 }
 
-/* Ends the wait for a job's descendants if the signal asks for an end. A shell starts background
- * processes with SIGINT ignored, so forwarding the signal would not be enough. The job is
+/* Ends the wait for the descendants if the signal asks for an end. A shell starts background
+ * processes with SIGINT ignored, so forwarding the signal would not be enough. The work is
  * incomplete then, and its status says so. Returns true if the wait has ended. */
 static bool interrupt_descendant_wait(struct guardian *g, int number)
 {
@@ -294,8 +304,29 @@ static void handle_commands(struct guardian *g, uint64_t now)
     }
 }
 
-/* Records the program's exit status if it has ended. The program is not reaped, so that the id of
- * its process group stays valid (guard.h). */
+/* Reaps the program, because its descendants may be waiting for its pid to disappear. The id of its
+ * process group must not be reused (guard.h), so a new child, which exits at once, first takes its
+ * place in that group. If that fails, the program stays. On a terminal the guardian has made no
+ * group, and from now on signals each process by itself. */
+static void reap_program(struct guardian *g)
+{
+    pid_t child = 0;
+
+    if (!g->has_terminal) {
+        child = _Fork(); /* the handlers of fork() use memory that is not locked */
+        if (child == 0) {
+            _exit(0);
+        }
+        if (child < 0 || setpgid(child, g->own_group) != 0) {
+            return;
+        }
+    }
+    (void)waitpid(g->program_pid, NULL, WNOHANG);
+    g->kept_child = child;
+    g->own_group = child ? g->own_group : 0;
+}
+
+/* Records the program's exit status, and reaps it, if it has ended. */
 static void poll_program(struct guardian *g, uint64_t now)
 {
     siginfo_t i = {0};
@@ -305,7 +336,10 @@ static void poll_program(struct guardian *g, uint64_t now)
         g->has_program_exited = true;
         g->status = i.si_code == CLD_EXITED ? i.si_status : 128 + i.si_status;
         g->signal = i.si_code == CLD_EXITED ? 0 : i.si_status;
-        g->ended_at = now;
+        g->last_group = getpgid(g->program_pid);
+        g->last_session = getsid(g->program_pid);
+        g->wait = exit_wait_begin(g->is_job, now);
+        reap_program(g);
     }
 }
 
@@ -314,34 +348,65 @@ static bool has_exited_by_itself(const struct guardian *g)
     return g->status == 0 && !g->sigterm_sent_at && !g->was_asked_to_end && !g->has_sent_sigkill;
 }
 
-/* Returns true if the guardian has to wait for descendants of the job, and reports their names.
- * raftctl may not be reading, so changed names are reported only while the socket is empty. */
-static bool awaits_descendants(struct guardian *g, uint64_t now)
+/* Reports the names of the descendants that a job waits for. raftctl may not be reading, so changed
+ * names are reported only while the socket is empty. */
+static void report_wait(struct guardian *g, const struct family_names *names, uint64_t now)
 {
     int unread = 0;
 
-    if (!g->is_job || !has_exited_by_itself(g) || !family_reap(&g->descendants, g->program_pid)) {
+    (void)ioctl(g->socket, TIOCOUTQ, &unread);
+    if (g->is_job && now >= g->wait.exited_at + SETTLE_MS && !unread &&
+        strcmp(names->text, g->awaited_descendants.text) != 0) {
+        g->awaited_descendants = *names;
+        send_report(g, &(struct guard_report){.type = GUARD_WAITING, .process_names = *names});
+    }
+}
+
+static void report_leftovers(const struct guardian *g, const struct family_names *names)
+{
+    send_report(g, &(struct guard_report){.type = GUARD_LEFTOVERS, .process_names = *names});
+}
+
+static void signal_detached(struct guardian *g, int number)
+{
+    family_signal_detached(&g->descendants, number, g->last_session, g->last_terminated_start);
+}
+
+/* Carries out the next step of the wait for the descendants of a program that has exited by itself
+ * with 0. Returns true if the wait continues. */
+static bool advance_exit_wait(struct guardian *g, uint64_t now)
+{
+    const bool has_processes = family_reap(&g->descendants, g->kept_child) > 0;
+    const struct family_scan scan = family_scan(&g->descendants, g->last_session, g->kept_child);
+    const struct exit_wait_sample sample = {.has_processes = has_processes,
+                                            .has_detached = scan.detached_names.text[0] != 0,
+                                            .activity = scan.activity};
+
+    switch (exit_wait_step(&g->wait, &sample, g->grace_ms, now)) {
+    case EXIT_WAIT_CONTINUE:
+        report_wait(g, &scan.names, now);
+        break;
+    case EXIT_WAIT_TERMINATE:
+        report_leftovers(g, &scan.detached_names);
+        g->last_terminated_start = scan.last_start;
+        signal_detached(g, SIGTERM);
+        signal_detached(g, SIGCONT);
+        break;
+    case EXIT_WAIT_KILL:
+        signal_detached(g, SIGKILL);
+        break;
+    case EXIT_WAIT_FAILED:
+        report_leftovers(g, &scan.names);
+        return false;
+    case EXIT_WAIT_FINISHED:
         return false;
     }
-    const struct family_names names =
-        family_names(&g->descendants, getsid(g->program_pid), g->program_pid);
-    (void)ioctl(g->socket, TIOCOUTQ, &unread);
-    if (names.text[0] && now >= g->ended_at + SETTLE_MS && !unread &&
-        strcmp(names.text, g->awaited_descendants.text) != 0) {
-        g->awaited_descendants = names;
-        send_report(g, &(struct guard_report){.type = GUARD_WAITING, .process_names = names});
-    }
-    return names.text[0] != 0;
+    return true;
 }
 
 /* Reports the end of the program, and stops the processes that it has left behind. */
 static void report_end_and_stop_rest(struct guardian *g, uint64_t now)
 {
-    if (has_exited_by_itself(g) && family_reap(&g->descendants, g->program_pid)) {
-        send_report(g, &(struct guard_report){
-                           .type = GUARD_LEFTOVERS,
-                           .process_names = family_names(&g->descendants, 0, g->program_pid)});
-    }
     g->has_reported_end = true;
     send_simple_report(g, GUARD_ENDED, g->signal);
     terminate(g, g->sigterm_sent_at ? g->sigterm_sent_at : now);
@@ -352,7 +417,8 @@ static void report_end_and_stop_rest(struct guardian *g, uint64_t now)
 static bool enforce_deadline(struct guardian *g, uint64_t now)
 {
     poll_program(g, now);
-    if (g->has_program_exited && !g->has_reported_end && !awaits_descendants(g, now)) {
+    if (g->has_program_exited && !g->has_reported_end &&
+        !(has_exited_by_itself(g) && advance_exit_wait(g, now))) {
         report_end_and_stop_rest(g, now);
     } else if (!g->sigterm_sent_at && now >= g->deadlines.term_at) {
         send_simple_report(g, GUARD_EXPIRED, 0);
@@ -361,7 +427,7 @@ static bool enforce_deadline(struct guardian *g, uint64_t now)
     if (now >= sigkill_due_at(g)) {
         kill_all(g);
     }
-    return family_reap(&g->descendants, g->program_pid) > 0 || !g->has_reported_end;
+    return family_reap(&g->descendants, g->kept_child) > 0 || !g->has_reported_end;
 }
 
 /* Sleeps until `at`, the end of a child, or a command from raftctl. It uses a timerfd, because the
@@ -387,9 +453,7 @@ static uint64_t next_wakeup_at(const struct guardian *g)
     }
     uint64_t due = sigkill_due_at(g);
     if (g->has_program_exited && !g->has_reported_end) {
-        const uint64_t now = mono_now_ms();
-
-        due = mono_earlier(due, now + min_u64(SWEEP_MS + (now - g->ended_at) / 4, POLL_MS_MAX));
+        due = mono_earlier(due, exit_wait_next_step_at(&g->wait, mono_now_ms()));
     }
     return !g->sigterm_sent_at && g->deadlines.term_at < due ? g->deadlines.term_at : due;
 }
@@ -495,8 +559,9 @@ static void start_program(struct guardian *g, const struct spawn *command)
         (void)setpgid(0, 0);
         kill_group_on_exit(g, pid);
     }
-    g->program_pid = pid;
-    g->is_job = command->waits_for_descendants;
+    g->program_pid = g->own_group = g->kept_child = pid;
+    g->has_terminal = command->has_terminal;
+    g->is_job = command->is_job;
     become_guardian(g, command);
     send_simple_report(g, GUARD_STARTED, pid);
     (void)close(gate);

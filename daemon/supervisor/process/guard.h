@@ -10,17 +10,17 @@
  * starts, so it also finds those that left the group, and reports GUARD_GONE only when none is
  * left.
  *
- * When the program has ended, the guardian stops the processes that are left. But if a job
- * (spawn.h) has exited by itself with 0, the descendants in its session may still be doing its
- * work, so the guardian first waits for them. The deadline applies to that wait, too.
+ * When the program has ended, the guardian stops the processes that are left. But if the program has
+ * exited by itself with 0, they may still be doing its work, so the guardian first waits for them
+ * (rules/exit_wait.h). The deadline applies to that wait, too.
  *
  * After GUARD_GONE the guardian stays until guard_kill_guardian(). If raftctl dies before that, the
  * guardian calls `on_raftctl_died` (spawn.h), which releases a lock. A guardian without a program
  * does only this, or calls `kill_at_deadline` where it would send SIGKILL.
  *
- * The guardian never reaps the program itself. When the guardian has ended, raftctl inherits the
- * program and reaps it. Until then the id of the process group cannot be reused, so both may kill
- * the group at any time.
+ * The guardian always leaves one child in the program's own group unreaped: the program, or after
+ * its exit a substitute. When the guardian has ended, raftctl inherits that child and reaps it.
+ * Until then the id of the group cannot be reused, so both may kill the group at any time.
  *
  * If the guardian dies, the kernel kills the program and its own group.
  *
@@ -55,9 +55,9 @@ enum guard_report_type {
     GUARD_EXPIRED, /* term_at passed, and the guardian ends the program */
     GUARD_KILLING, /* SIGKILL was sent */
     GUARD_WAITING, /* a job has exited, and its descendants `process_names` still run. It may be repeated */
-    GUARD_LEFTOVERS, /* the program has exited by itself with 0, and `process_names` are being stopped */
-    GUARD_ENDED, /* the program has ended, and no wait follows. value: by this signal, or 0 */
-    GUARD_GONE,  /* value: exit status, or 128 + signal. No process of the program is left */
+    GUARD_LEFTOVERS, /* the program has exited by itself with 0, and `process_names` are being stopped. A job may repeat it */
+    GUARD_ENDED,     /* the program has ended, and no wait follows. value: by this signal, or 0 */
+    GUARD_GONE,      /* value: exit status, or 128 + signal. No process of the program is left */
 };
 
 struct guard_report {

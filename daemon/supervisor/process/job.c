@@ -33,8 +33,8 @@ int job_start(struct job *j, const struct spawn *command, const struct deadline 
 
     if (code == 0) {
         /* Without a program, raftctl would inherit only the daemons of checks and of --notify. */
-        j->is_placeholder_process = !command->argv[0];
-        (void)prctl(PR_SET_CHILD_SUBREAPER, !j->is_placeholder_process, 0, 0, 0);
+        (void)prctl(PR_SET_CHILD_SUBREAPER, command->argv[0] != NULL, 0, 0, 0);
+        j->must_kill_group = command->argv[0] && !command->has_terminal;
         family_ignore_children(&j->descendants);
         j->fallback_kill_at = times.watchdog_kill_at;
         code = guard_start(command, &times, d->grace_ms, &j->guard);
@@ -116,10 +116,10 @@ static void apply_guardian_report(struct job *j, const struct guard_report *r, u
 
 /* Kills all processes of the program, which raftctl has inherited because the guardian ended too
  * early. The process group is killed only once: afterwards it can get no new process, and its id
- * may be reused when the program is reaped. */
+ * may be reused when its last member is reaped. */
 static void kill_all(struct job *j)
 {
-    if (!j->guardian_died && j->process_group && !j->is_placeholder_process) {
+    if (!j->guardian_died && j->process_group && j->must_kill_group) {
         (void)kill(-j->process_group, SIGKILL);
     }
     j->guardian_died = true;
@@ -147,7 +147,7 @@ void job_poll_guardian(struct job *j, uint64_t now)
     }
 }
 
-/* Ends the guardian, and reaps the program. A guardian that failed is not killed, because
+/* Ends the guardian, and reaps the child that it has kept. A guardian that failed is not killed, because
  * kill_all() has reaped it, so its id may belong to another process. */
 void job_end(struct job *j)
 {

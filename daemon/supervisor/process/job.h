@@ -16,13 +16,13 @@ struct job {
     uint64_t fallback_kill_at; /* a working guardian has sent SIGKILL by then */
     uint64_t stop_deadline; /* the limit of `fallback_kill_at` after job_stop(); 0 if not stopped */
     bool is_ending;         /* the program was asked to end, or has ended */
-    bool has_ended; /* the program has ended, and so have the awaited descendants of a job */
+    bool has_ended;         /* the program has ended, and so have its awaited descendants */
     uint64_t
         awaits_children_since; /* since when the guardian waits for `awaited_descendants` after a job's exit; or 0 */
     struct family_names awaited_descendants;
-    struct family_names leftovers; /* stopped after the program had exited by itself with 0 */
+    struct family_names leftovers; /* as in the last GUARD_LEFTOVERS */
     bool has_sent_sigkill;         /* SIGKILL was sent */
-    bool is_placeholder_process;   /* exec-idle replaces the program, and dies with the guardian */
+    bool must_kill_group;          /* if the guardian dies: not for exec-idle, or on a terminal */
     bool guardian_died;            /* the guardian died before it had finished, or was killed */
 
     bool
@@ -49,8 +49,9 @@ void job_signal(struct job *j, int number, bool to_group);
 
 /* Reads the guardian's reports, or kills the program if the guardian has died. */
 void job_poll_guardian(struct job *j, uint64_t now);
-/* Ends the guardian, and reaps the program. Call it when `all_processes_gone` is set and the claim
- * is released, because until then the guardian would release the claim if raftctl died. */
+/* Ends the guardian, and reaps the child that it has kept. Call it when `all_processes_gone` is set
+ * and the claim is released, because until then the guardian would release the claim if raftctl
+ * died. */
 void job_end(struct job *j);
 int job_fd(const struct job *j); /* the descriptor to poll; -1 if none */
 uint64_t job_next_poll_at(const struct job *j, uint64_t now);

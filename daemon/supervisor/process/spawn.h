@@ -19,9 +19,7 @@ struct spawn {
      * because only one group can use the terminal, and the rest of a pipeline or script needs it,
      * too. */
     bool has_terminal;
-    /* If the program exits by itself with 0, the guardian waits for the descendants in its session
-     * before it stops the others. */
-    bool waits_for_descendants;
+    bool is_job; /* otherwise the program is a service (rules/exit_wait.h) */
     /* raftctl's command line in memory, or NULL. See spawn_set_title(). */
     char *title;
     size_t title_size;

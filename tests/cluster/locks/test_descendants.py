@@ -1,4 +1,5 @@
 """The processes that are left when the program of `once`, `lock` or `exec` exits."""
+import os
 import signal
 
 import pytest
@@ -6,6 +7,7 @@ from exec_jobs import FAILED, LOST, Exec, run
 from harness import wait_until
 from lock_jobs import LONG, holding, until_file, waiting
 from problems import await_end, await_problem
+from timing import Stopwatch
 
 NOTE = "has exited; waiting for its background processes: "
 KINDS = {"lock": {"lock": "m", "options": LONG}, "exec": {}}
@@ -21,14 +23,41 @@ def test_once_lets_a_process_substitution_finish(node, tmp_path):
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_a_job_waits_for_its_descendants_and_then_stops_its_helpers(node, tmp_path, kind):
-    script = f"setsid -f tail -f /dev/null; ({until_file(tmp_path / 'go')}; touch {tmp_path}/done) &"
+def test_a_job_waits_for_a_detached_last_step(node, tmp_path, kind):
+    script = f"setsid -f sh -c '{until_file(tmp_path / 'go')}; touch {tmp_path}/done'; sleep 0.1"
     with Exec(node, "sh", "-c", script, **KINDS[kind]) as job:
         job.said(NOTE)
-        assert "tail" not in job.err
         (tmp_path / "go").touch()
-        assert job.wait() == 0 and (tmp_path / "done").exists() and not job.commands()
-        assert "sh has exited, so its detached processes were stopped: tail" in job.err
+        assert job.wait() == 0 and (tmp_path / "done").exists() and "stopped" not in job.err
+
+
+@pytest.mark.slow
+def test_once_stops_idle_helpers_and_lets_the_rest_finish(node, tmp_path):
+    """The reader of the job's output waits for two helpers, of which one needs SIGKILL. It then starts a detached step.
+    A second reader starts its step between that SIGTERM and SIGKILL."""
+    def reader(name):
+        return f">(cat >/dev/null; setsid -f sh -c 'sleep 2; touch {tmp_path}/{name}')"
+
+    script = (f"setsid -f sleep 1d > {reader('early')}; "
+              f"exec > {reader('late')}; trap '' TERM; setsid -f sleep 1d")
+    watch = Stopwatch()
+    done = node.run("once", "d", "--every", "24h", "--grace", "1s", "--", "bash", "-c", script, text=True)
+    assert done.returncode == 0 and (tmp_path / "early").exists() and (tmp_path / "late").exists(), done.stderr
+    assert done.stderr.count("idle for 10s, so the detached ones were stopped: sleep\n") == 1 and watch.has_passed(10)
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_the_pid_of_a_job_disappears_when_it_exits(node, kind):
+    with Exec(node, "sh", "-c", "tail --pid=$$ -s 0.05 -f /dev/null &", **KINDS[kind]) as job:
+        assert job.wait() == 0 and "stopped" not in job.err
+
+
+def test_the_group_of_a_job_that_has_exited_ends_with_the_guardian(node, start):
+    job = start(node, command=("sh", "-c", "trap '' TERM; sleep 1d &"))
+    job.said(NOTE + "sleep")
+    job.signal(signal.SIGSTOP)
+    os.kill(job.guardian, signal.SIGKILL)
+    job.gone()
 
 
 def test_the_lock_stays_during_the_wait(node, start, tmp_path):
@@ -42,14 +71,14 @@ def test_the_lock_stays_during_the_wait(node, start, tmp_path):
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGHUP])
 def test_a_signal_ends_the_wait_and_the_job_fails(node, start, number):
-    job = start(node, command=("sh", "-c", "sleep 1d &"))
+    job = start(node, command=("sh", "-c", "sleep 1d & setsid -f sleep 1d"))
     job.said(NOTE + "sleep")
     job.signal(number)
     assert job.wait() == 128 + number and not job.commands()
 
 
 def test_a_move_ends_the_wait(node, start):
-    job = start(node, command=("sh", "-c", "sleep 1d &"))
+    job = start(node, command=("sh", "-c", "sleep 1d & setsid -f sleep 1d"))
     job.said(NOTE)
     waiting(start(node))
     node.ok("step-down", "--lock", "m")
@@ -57,7 +86,7 @@ def test_a_move_ends_the_wait(node, start):
 
 
 def test_the_deadline_applies_to_the_wait(node):
-    with Exec(node, "sh", "-c", "sleep 1d &") as job:
+    with Exec(node, "sh", "-c", "sleep 1d & setsid -f sleep 1d") as job:
         job.said(NOTE)
         job.signal(signal.SIGSTOP)
         job.gone()
@@ -77,6 +106,13 @@ def test_a_service_has_to_stay_in_the_foreground(node, tmp_path, service, daemon
            "file": {"lock": "m", "options": ("--config", tmp_path / "m.conf")}}[service]
     status, _, err = run(node, "sh", "-c", daemon, **how)
     assert status == FAILED and "Run the program in the foreground" in err
+
+
+@pytest.mark.timed
+def test_the_processes_of_a_service_get_time_to_end(node, tmp_path):
+    script = f"exec > >(sleep 0.3; tee {tmp_path}/log); echo data"
+    status, _, err = run(node, "bash", "-c", script, options=("--name", "app"))
+    assert status == 0 and (tmp_path / "log").read_text() == "data\n", err
 
 
 @pytest.mark.slow
