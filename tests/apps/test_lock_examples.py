@@ -285,7 +285,7 @@ def test_a_line_of_cron_in_place_of_flock(trio, shell):
 def test_a_step_in_the_background(single, shell, tmp_path):
     """The upload ends only after the script has."""
     script = "echo $$ >script.pid\n" + example("background", "docs/migrating.md")
-    upload = "until grep -q ') Z' /proc/$(cat script.pid)/stat; do sleep 0.05; done; echo uploaded"
+    upload = "while [ -e /proc/$(cat script.pid) ]; do sleep 0.05; done; echo uploaded"
     for name, text in {"script": script, "upload": upload, "rebuild-index": ""}.items():
         (tmp_path / name).write_text(f"#!/bin/sh\n{text}\n")
         (tmp_path / name).chmod(0o755)

@@ -23,7 +23,7 @@ from .hosts import Hosts
 LOCK_TTL_S = TTL_S * SLOWDOWN
 JOB, SERVICE = "job", "service"
 # The job ends by itself, so its lock moves all the time. The service runs until it is killed. Both have children.
-COMMANDS = {JOB: "setsid sleep 1d & sleep 0.15 & sleep 0.1", SERVICE: "trap '' TERM; sleep 1d & sleep 1d"}
+COMMANDS = {JOB: "setsid sleep 0.15 & sleep 0.15 & sleep 0.1", SERVICE: "trap '' TERM; sleep 1d & sleep 1d"}
 EVIDENCE_S = 3 * LOCK_TTL_S  # before and after a violation
 
 
