@@ -3,6 +3,7 @@ import json
 import os
 import re
 import runpy
+import shlex
 import shutil
 import subprocess
 
@@ -93,7 +94,7 @@ def test_a_host_gets_a_name_and_a_port(plan, host, name, address):
     ({"applications": {"a": "billing"}, "locks": {"b": {"unit": "a"}}}, "the role's unit for the application a"),
     ({"locks": {"a": "address = 10.0.0.9"}}, "has to have keys and values"),
     ({"settings": {"election_timeout": "1s"}}, "raftd_settings.election_timeout has to have keys and values"),
-    ({"locks": {"a": {"barrier": "scsi"}}}, "raftd_locks.a.barrier is 'scsi', but it has to be none"),
+    ({"locks": {"a": {"unsupervised": "x"}}}, "raftd_locks.a.unsupervised is 'x', but it has to be yes or no"),
     ({"settings": yaml.safe_load("admin: {mode: 0660}")}, "raftd_settings.admin.mode is the number 432"),
     ({"applications": {"a": "billing"}, "services": yaml.safe_load("a: {UMask: 0027}")}, "UMask is the number 23"),
     ({"applications": {"a": "billing"}, "services": {"a": {"StateDirectoryMode": 0o770}}}, "octal digits in quotes"),
@@ -138,6 +139,8 @@ def test_overrides_are_variables_that_the_previous_release_ignores(plan):
     assert [(each["path"].split("/")[4], each["setting"]) for each in FILTERS["drop_ins"](own)] == [
         ("a.service.d", "RAFTCTL_UNSUPERVISED=yes"), ("raftd-lock@c.service.d", "RAFTCTL_BARRIER=none")]
     assert FILTERS["lock_check"]("c", own, HOST, []).startswith("env RAFTCTL_BARRIER=none raftctl lock c ")
+    own = plan(locks={"c": {"barrier": ["a@b\\x2dc", "d"]}})
+    assert [each["setting"] for each in FILTERS["drop_ins"](own)] == ['"RAFTCTL_BARRIER=a@b\\\\x2dc d"']
 
 
 def test_the_accounts_of_the_api_are_one_line(plan):
@@ -452,7 +455,7 @@ def test_the_modules_run_with_the_interpreter_of_the_inventory(tmp_path):
 
 
 @pytest.mark.heavy
-def test_an_application_gets_the_group_of_the_socket_only_if_it_needs_it(plan, tmp_path):
+def test_raftctl_gets_the_group_of_the_socket_only_if_it_needs_it(plan, tmp_path):
     cases = [({}, []), ({"mode": "0660"}, ["raftd"]), ({"mode": "664", "group": "ops"}, ["ops"])]
     plans = [plan(applications={"a": "billing"}, settings={"admin": admin}) for admin, _ in cases]
     tasks = [{"template": {"src": f"{ROLE}/templates/application.service.j2", "dest": f"{tmp_path}/unit{n}"},
@@ -461,6 +464,26 @@ def test_an_application_gets_the_group_of_the_socket_only_if_it_needs_it(plan, t
     assert play(tmp_path, tasks, {"raftd_host": {"installed": VERSION}}).returncode == 0
     for n, (_, groups) in enumerate(cases):
         assert re.findall("^SupplementaryGroups=(.*)", (tmp_path / f"unit{n}").read_text(), re.M) == groups
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root to change the user")
+def test_an_application_drops_the_group_of_the_socket(plan):
+    """setpriv stands in for systemd. The program, its check and a hook keep their other group and capability."""
+    def split(line):
+        return shlex.split(line.replace("$$", "$"))
+
+    show = "grep -E '^(Groups|CapAmb|CapPrm)' /proc/self/status"
+    app = plan(applications={"a": {"command": show, "check": show, "service": {"ExecStartPre": f"-{show}"}}},
+               settings={"admin": {"mode": "0660", "group": "daemon"}})["applications"]["a"]
+    service, (_, check, _, *program) = dict(app["service"]), split(app["arguments"])
+    caps = "+setgid,+net_bind_service"
+    as_unit = ["setpriv", "--reuid=61234", "--regid=61234", "--groups=daemon,77", f"--inh-caps={caps}",
+               f"--ambient-caps={caps}", "--no-new-privs"]
+    for words in (program, ["sh", "-c", check], split(service["ExecStartPre"][1:])):
+        assert subprocess.check_output([*as_unit, *words], text=True, cwd="/").split() == [
+            "Groups:", "77", "61234", "CapPrm:", "0000000000000400", "CapAmb:", "0000000000000400"]
+    assert (service["AmbientCapabilities"], service["SupplementaryGroups"]) == ("CAP_SETGID", "daemon")
+    subprocess.run([RAFTCTL, "exec", "--dry-run", "--name", "a", *split(app["arguments"])], check=True)
 
 
 @pytest.mark.heavy

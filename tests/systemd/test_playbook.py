@@ -419,6 +419,14 @@ def with_learner(c: Controller) -> None:
     c.await_members()
     assert c.hosts[0].modes("/run/raftd/raftd.sock") == ["raftd:raftd 660"], "the socket is closed to other users"
 
+    def program_groups() -> list[list[str]]:
+        return [line.split()[1:] for host in c.listed for line in host.shell(
+            "for p in $(pgrep -f '^[^ ]*python3 .*/opt/billing/'); do grep ^Groups: /proc/$p/status || true; done"
+        ).splitlines()]
+
+    admin = {host.shell("getent group raftd").split(":")[2] for host in c.listed}
+    assert not admin & {*wait_until(program_groups, 30, "billing runs")[0]}, "the application has the admin group"
+
 
 def swap_voter(c: Controller) -> None:
     c.host_vars = {c.hosts[0]: {"raftd_learner": True}, c.hosts[3]: {"raftd_learner": False}}

@@ -18,8 +18,10 @@ LABEL_MAX = 63  # bytes
 SOURCES = ("file", "command", "unit")
 PROGRAM_KEYS = ("args", "check", "grace", "label", "service", "unsupervised")
 KEYS = {"file": PROGRAM_KEYS, "command": PROGRAM_KEYS, "unit": ("check", "grace", "label", "unsupervised")}
-# For each key that overrides a refusal: its variable, the value that turns it on, and the values that leave it off.
-OVERRIDES = {"barrier": ("RAFTCTL_BARRIER", "none", ()), "unsupervised": ("RAFTCTL_UNSUPERVISED", "yes", ("no",))}
+# Runs a command without the group $0, and without the capability that this takes. Its other groups stay.
+DROP_GROUP = ('gid=$(getent group "$0" | cut -d: -f3); exec setpriv --inh-caps=-setgid --ambient-caps=-setgid '
+              '--groups="$(id -G | xargs -n1 | grep -vx "${gid:?}" | paste -sd,)" -- "$@"')
+HOOKS = ("ExecCondition", "ExecStartPre", "ExecStartPost", "ExecReload", "ExecStop", "ExecStopPost")
 PACKAGES = {"deb": r"raftd(?!-dbgsym).*\.deb|(?!raftd).*\.deb", "rpm": r".*\.rpm",
             "archive": r"(?!raftd-cluster-).*\.tar\.gz"}
 PROCESSORS = {"x86_64": "amd64|x86_64", "aarch64": "arm64|aarch64"}
@@ -152,6 +154,10 @@ def for_systemd(item: str) -> str:
     return item if re.fullmatch(r"[\w/.,:=@+-]+", item) else '"' + re.sub(r'(["\\])', r"\\\1", item) + '"'
 
 
+def command_line(items: Iterable[str]) -> str:
+    return " ".join(map(for_systemd, items)).replace("$", "$$")
+
+
 def service_lines(given: Any, where: str) -> Lines:
     """Each item of a list under Environment is one variable, as it is written. All else is in systemd's notation."""
     settings = mapping(given, where)
@@ -164,13 +170,13 @@ def take_overrides(settings: Json, where: str) -> dict[str, str]:
     """Removes the keys that override a refusal, and returns them as environment variables. Hosts have them in that
     form, and any other form would change their files and restart their services."""
     variables = {}
-    for key in (key for key in OVERRIDES if key in settings):
-        variable, on, off = OVERRIDES[key]
-        value = text(settings.pop(key), f"{where}.{key}")
-        if value == on:
-            variables[variable] = on
-        elif value not in off:
-            raise Mistake(f"{where}.{key} is {value!r}, but it has to be {' or '.join([on, *off])}")
+    if barriers := " ".join(value for _, value in lines({"barrier": settings.pop("barrier", None)}, where)):
+        variables["RAFTCTL_BARRIER"] = barriers
+    unsupervised = text(settings.pop("unsupervised", False), f"{where}.unsupervised")
+    if unsupervised == "yes":
+        variables["RAFTCTL_UNSUPERVISED"] = "yes"
+    elif unsupervised != "no":
+        raise Mistake(f"{where}.unsupervised is {unsupervised!r}, but it has to be yes or no")
     return variables
 
 
@@ -198,7 +204,7 @@ def application(name: str, where: str, settings: Json, directories: list[str]) -
     arguments = [*(each for pair in options.items() if pair[1] for each in pair), "--", *command,
                  *words(settings.get("args"), f"{where}.args")]
     return {"file": file, "program": command[0], "words": arguments,
-            "arguments": " ".join(map(for_systemd, arguments)).replace("$", "$$"),
+            "arguments": command_line(arguments),
             "label": for_systemd(f"RAFTCTL_LABEL={label}") if label else None,
             "service": service_lines(settings.get("service"), f"{where}.service")}
 
@@ -253,9 +259,38 @@ def services_of(given: Json) -> Json:
     return {"applications": applications, "locks": locks, "overrides": overrides, "absent": absent, "needs": needs}
 
 
+def owns_socket(app: Json) -> bool:
+    return dict(app["service"]).get("User") in ("root", "0", "raftd")
+
+
+def with_socket_group(app: Json, group: str) -> Json:
+    """Gives the group to raftctl alone, because it may change the cluster. The program, its check and the unit's other
+    commands drop it, unless the inventory gives it to them."""
+    given = [name for key, value in app["service"] if key in ("Group", "SupplementaryGroups") for name in value.split()]
+    if not group or group in given or owns_socket(app):
+        return app
+    drop, end = ["sh", "-c", DROP_GROUP, group], app["words"].index("--")
+    options = dict(zip(app["words"][:end:2], app["words"][1:end:2]))
+    if "--check" in options:
+        options["--check"] = shlex.join([*drop, "sh", "-c", options["--check"]])
+
+    def hook(line: str) -> str:
+        """With the prefix + or !, a command runs as root. With the prefix :, systemd replaces no variables."""
+        found = re.fullmatch(r"([-:]*)([^-:+!@].*)", line)
+        if not found:
+            return line
+        return f"{found[1]}{' '.join(map(for_systemd, drop)) if ':' in found[1] else command_line(drop)} {found[2]}"
+
+    service = [[key, hook(value) if key in HOOKS else value] for key, value in app["service"]]
+    service += [[key, "CAP_SETGID"] for key in ("AmbientCapabilities", "CapabilityBoundingSet")
+                if key == "AmbientCapabilities" or key in dict(service)]
+    arguments = [*(each for pair in options.items() for each in pair), "--", *drop, *app["words"][end + 1:]]
+    return {**app, "arguments": command_line(arguments), "service": [*service, ["SupplementaryGroups", group]]}
+
+
 def socket_group(admin: Lines, applications: Json) -> str:
-    """Returns the group that the applications need to open the admin socket, or "" if every user can open it. They get
-    that group only if they need it, because it may also change the cluster. raftd itself refuses an invalid mode."""
+    """Returns the group that raftctl needs to open the admin socket, or "" if every user can open it. raftd itself
+    refuses an invalid mode."""
     settings = dict(admin)
     mode = settings.get("mode", "0666")
     if not re.fullmatch(r"[0-7]+", mode) or int(mode, 8) & stat.S_IWOTH:
@@ -263,7 +298,7 @@ def socket_group(admin: Lines, applications: Json) -> str:
     if int(mode, 8) & stat.S_IWGRP:
         return settings.get("group") or "raftd"
     for name, each in applications.items():
-        if dict(each["service"]).get("User") not in ("root", "0", "raftd"):
+        if not owns_socket(each):
             raise Mistake(f"raftd_settings.admin.mode is {mode}, so the application {name} could not connect to raftd. "
                           "Use '0660'")
     return ""
@@ -275,9 +310,10 @@ def plan(given: Json) -> Json:
         name, address = member_name(given["host"], given["name"]), with_port(text(given["address"], "raftd_address"))
         patterns = given["package"] if is_list(given["package"]) else [given["package"]]
         settings, services = settings_of(given, name, address), services_of(given)
+        group = socket_group(settings.get("admin", []), services["applications"])
+        services["applications"] = {key: with_socket_group(app, group) for key, app in services["applications"].items()}
         return {"name": name, "address": address, "settings": settings, **services,
                 "is_learner": given["is_learner"] if isinstance(given["is_learner"], bool) else None,
-                "socket_group": socket_group(settings.get("admin", []), services["applications"]),
                 "package": ", ".join(map(str, patterns)),
                 "packages": [path for pattern in patterns for path in find(str(pattern), given["directories"])]}
     except Mistake as error:
@@ -343,7 +379,8 @@ def checked_as(lock: str, own: Json, host: Json) -> str:
 
 def drop_ins(own: Json) -> list[Json]:
     """Returns a file for each override, because one may have to be added early while another one is removed late."""
-    return [{"path": f"/etc/systemd/system/{unit}.d/raftd-role-{variable}.conf", "setting": f"{variable}={value}"}
+    return [{"path": f"/etc/systemd/system/{unit}.d/raftd-role-{variable}.conf",
+             "setting": for_systemd(f"{variable}={value}")}
             for unit, variables in own["overrides"].items() for variable, value in variables.items()]
 
 

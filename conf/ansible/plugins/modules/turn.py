@@ -23,8 +23,8 @@ options:
 """
 
 EXIT_TIMEOUT = 124
-MOVES_S = 240  # the locks and then the applications may each take 90 s to stop, and the next instances are tested
-TURN_S = 600  # a member that keeps the permit for longer has failed in its turn
+MOVES_S = 900 + 90 + 60  # for the units of the locks to stop, then the applications, and to test the next instances
+TURN_S = MOVES_S + 360  # a member that keeps the permit for longer has failed in its turn
 
 
 def holder(module: Any) -> Optional[int]:

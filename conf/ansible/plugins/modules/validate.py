@@ -31,7 +31,8 @@ UNPACK = {"deb": 'dpkg-deb -x "$1" .', "archive": 'tar -xzf "$1"',
           "rpm": 'rpm2archive - <"$1" | tar -xz || rpm2cpio "$1" | cpio -id'}
 CHECK = {"name": {"required": True}, "command": {"required": True}, "file": {"no_log": True},
          "is_privileged": {"type": "bool", "default": True}}
-OVERRIDES = {"RAFTCTL_UNSUPERVISED=yes": "unsupervised: true", "RAFTCTL_BARRIER=none": "barrier: none"}
+OVERRIDES = {"RAFTCTL_UNSUPERVISED=yes": "unsupervised: true", "RAFTCTL_BARRIER=none": "barrier: none",
+             "RAFTCTL_BARRIER=UNIT": "barrier: UNIT"}
 BEFORE_UPGRADE = (" Apply the corrected inventory with --tags raftd_services, and then run the role again. Until the "
                   "upgrade, use only settings that the installed release knows.")
 CLONE_NEWNS = 0x20000

@@ -73,7 +73,7 @@ argument_specs:
         description:
           - "The settings of each lock's file, by the lock's name, as in C({db: {address: 10.0.0.100/24, unit: redis-server.service}})."
           - A list repeats its key. C(raftctl help lock) lists the settings.
-          - "C(barrier: none) and C(unsupervised: true) become environment variables of the lock's unit."
+          - "C(barrier: UNIT), C(barrier: none) and C(unsupervised: true) become environment variables of the lock's unit."
           - "C(state: absent) stops the lock, disables its units, and removes its file. A name that you only delete keeps running."
       raftd_remove:
         type: list
