@@ -20,7 +20,6 @@
 
 static const char *const wait_choices[] = {"has-leader", "leader", "voter", "caught-up", NULL};
 static const char *const op_choices[] = {"put", "get", NULL};
-static const char *const barrier_choices[] = {"none", NULL};
 static const char *const revision_choices[] = {"short", NULL};
 
 #define DAY_MS CTL_TIMEOUT_MAX_MS
@@ -134,8 +133,10 @@ const struct option ctl_options[OPT_COUNT] = {
     [OPT_FORCE_UNMOUNT] = {"force-unmount", 0, OPTION_FLAG, NULL, 0, 0, NULL,
                            "kill the processes that keep a mount of --unit busy when it stops",
                            KEY_LIVE},
-    [OPT_BARRIER] = {"barrier", 0, OPTION_CHOICE, "none", 0, 0, barrier_choices,
-                     "mount a block device without a barrier that locks other hosts out", KEY_LIVE},
+    [OPT_BARRIER] = {"barrier", 0, OPTION_TEXT, "UNIT", 0, 0, NULL,
+                     "your own unit that locks other hosts out of a block device, or none to mount "
+                     "it without a barrier",
+                     KEY_LIVE},
     [OPT_RESET_AFTER] =
         {"reset-after", 0, OPTION_DURATION, "D", 1000, DAY_MS, NULL,
          "reset this host if a --unit has not stopped within D of SIGKILL (default: never)",
@@ -185,7 +186,8 @@ const struct option ctl_options[OPT_COUNT] = {
                           KEY_FIXED},
     [OPT_GRACE] = {"grace", 0, OPTION_DURATION, "D", 0, DAY_MS, NULL,
                    "time from SIGTERM to SIGKILL (default 90s in a planned move and for units, "
-                   "otherwise 2s); shorter if the lease or claim would expire first",
+                   "otherwise 2s; in a planned move, a unit's longer TimeoutStopSec, up to 15m); "
+                   "shorter if the lease or claim would expire first",
                    KEY_LIVE},
     [OPT_CHECK] = {"check", 0, OPTION_TEXT, "SCRIPT", 0, 0, NULL,
                    "a shell command that exits with 0 while CMD works", KEY_LIVE, SCRIPT_PLAIN},
@@ -455,13 +457,6 @@ bool options_allow_unsupervised(const struct invocation *inv)
 
     return inv->given[OPT_UNSUPERVISED] ||
            (text && units_parse_yes_no(text, &is_allowed) == 0 && is_allowed);
-}
-
-bool options_waive_barrier(const struct invocation *inv)
-{
-    const char *text = getenv("RAFTCTL_BARRIER"); /* NOLINT(concurrency-mt-unsafe) */
-
-    return inv->given[OPT_BARRIER] || (text && strcasecmp(text, barrier_choices[0]) == 0);
 }
 
 bool options_differ(const struct invocation *a, const struct invocation *b, enum option_id id)

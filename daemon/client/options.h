@@ -202,10 +202,8 @@ const char *options_help(const struct command *command, enum option_id id);
 /* Returns --label, or else RAFTCTL_LABEL, or NULL if neither is set. */
 const char *options_instance_label(const struct invocation *inv);
 
-/* These two functions return true if --unsupervised or --barrier none is given, or is set by
- * RAFTCTL_UNSUPERVISED=yes or RAFTCTL_BARRIER=none. */
+/* Returns true if --unsupervised is given, or is set by RAFTCTL_UNSUPERVISED=yes. */
 bool options_allow_unsupervised(const struct invocation *inv);
-bool options_waive_barrier(const struct invocation *inv);
 
 /* Returns true if the unit of `duration` is M, which means minutes here and months for systemd. */
 bool options_unit_may_be_months(const char *duration);

@@ -126,6 +126,22 @@ static void add_to_status(char *status, size_t size, const char *words, const ch
     }
 }
 
+/* Asks systemd to wait for the end of the stop. This is repeated at each step, because systemd
+ * ignores it until it stops the unit, which may be in the middle of a move. */
+static void extend_stop_timeout(struct service *s, const struct resource_context *c)
+{
+    const mono_ms now = mono_now_ms();
+
+    if (s->phase != PHASE_STOPPING) {
+        s->stop_ends_at = now + resource_planned_grace_ms(c) +
+                          options_number(c->invocation, OPT_RESET_AFTER, 0) /* H5 */ +
+                          notifier_max_delay_ms(c->invocation) + STOP_MS;
+    }
+    if (now < s->stop_ends_at) {
+        systemd_extend_timeout(&s->systemd, (uint32_t)(s->stop_ends_at - now));
+    }
+}
+
 void service_update(struct service *s, const struct resource_context *c)
 {
     const struct supervisor *v = c->supervisor;
@@ -142,12 +158,8 @@ void service_update(struct service *s, const struct resource_context *c)
         s->record_lists_resources = has_resources;
         write_clean_up_record(s, c);
     }
-    if (v->phase == PHASE_STOPPING && s->phase != PHASE_STOPPING) {
-        const uint64_t reset_ms = options_number(c->invocation, OPT_RESET_AFTER, 0); /* H5 */
-
-        systemd_extend_timeout(&s->systemd, (uint32_t)(supervisor_planned_grace_ms(v) + reset_ms +
-                                                       notifier_max_delay_ms(c->invocation)) +
-                                                STOP_MS);
+    if (v->phase == PHASE_STOPPING) {
+        extend_stop_timeout(s, c);
     }
     s->phase = v->phase;
     supervisor_describe(v, status, sizeof status);

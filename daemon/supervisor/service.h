@@ -18,6 +18,7 @@ struct service {
         recorded_entry_revision; /* the queue entry's revision in the record; 0 if there is no record */
     bool record_lists_resources;
     enum supervisor_phase phase;
+    mono_ms stop_ends_at;    /* systemd has to wait for the current stop until then */
     bool is_record_outdated; /* the record has to be rewritten after a reload */
     char status_remark[700]; /* a remark on the lock file for the status; "" if none */
 };

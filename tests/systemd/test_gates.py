@@ -90,6 +90,17 @@ def test_busy_mount_after_a_stop(hosts):
         wait_until(lambda: not (runs(holder, MOUNT) or runs(holder, leftover) or is_shown()), 30, "the mount is gone")
 
 
+def test_own_stop_timeout(hosts):
+    """The service needs more than the default grace, and more than the TimeoutStopSec of raftd-lock@."""
+    files = {"app.service": service(more="TimeoutStopSec=5min\nExecStop=sh -c 'sleep 95; touch /run/saved'"),
+             f"{LOCK}.service.d/limit.conf": "[Service]\nTimeoutStopSec=3s\n"}
+    with story(hosts, "unit = app.service\n", files) as (holder, standby):
+        standby.run("systemctl", "stop", LOCK)
+        holder.run("systemctl", "--no-block", "stop", LOCK)
+        wait_until(lambda: holder.show("ActiveState", LOCK) in ("inactive", "failed"), 150, "the lock's unit stops")
+        holder.run("rm", "/run/saved")
+
+
 def test_two_crashes(hosts):
     """The gate skips the restart of the second service, so raftctl has to start it."""
     files = {"db.service": service(more="Restart=always\nRestartSec=2"), "app.service": service(more="Restart=always")}

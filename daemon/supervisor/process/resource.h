@@ -29,10 +29,18 @@ struct resource_context { /* what the resources and the connection to raftd shar
     struct supervisor_event fitness; /* a resource may add the result of a standby's check */
     /* all guarded units, and those that the file does not name; or NULL */
     const char *guarded_unit_names, *companion_unit_names;
-    uint64_t unit_restart_count; /* grows while a unit restarts */
+    uint64_t unit_stop_timeout_ms; /* the time that the units' own settings give them to stop */
+    uint64_t unit_restart_count;   /* grows while a unit restarts */
     mono_ms renotify_at;     /* --notify has to run again then, because an address was repaired */
     bool are_units_resuming; /* the units are not all started yet after a pause */
 };
+
+/* Returns the time from SIGTERM to SIGKILL in a planned stop of the program or the units. */
+static inline uint64_t resource_planned_grace_ms(const struct resource_context *c)
+{
+    return max_u64(supervisor_planned_grace_ms(c->supervisor),
+                   c->invocation->given[OPT_GRACE] ? 0 : c->unit_stop_timeout_ms);
+}
 
 struct resource;
 

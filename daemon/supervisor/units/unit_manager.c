@@ -266,6 +266,8 @@ static void send_unit_report(struct unit_manager *s, enum unit_action action)
     memcpy(s->last_report_why, next->why, sizeof s->last_report_why);
     explain_failure(s, &s->report.status);
     list_units(&s->machine.group, &s->report.units);
+    s->report.stop_timeout_ms =
+        unit_group_stop_timeout_ms(&s->machine.group, s->machine.settings.grace_ms);
     if (!is_repeated || (ioctl(s->socket, SIOCOUTQ, &unread) == 0 && !unread)) {
         (void)send(s->socket, &s->report, sizeof s->report, MSG_NOSIGNAL);
     }

@@ -40,6 +40,7 @@ struct unit_manager_report {
     uint64_t command_sequence_number;
     struct unit_report status;
     struct unit_manager_units units;
+    uint64_t stop_timeout_ms; /* the default grace of a planned stop */
 };
 
 /* Kills the units with gate_close_and_kill_units(), and resets the host if that is due. Returns

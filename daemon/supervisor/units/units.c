@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -57,6 +58,7 @@ static int next_report(struct units *u, struct resource_context *c, struct unit_
     if (code > 0) {
         *out = report.status;
         u->names = report.units;
+        c->unit_stop_timeout_ms = report.stop_timeout_ms;
         c->guarded_unit_names = u->names.text;
         c->companion_unit_names = u->names.text + u->names.companions_offset;
     } else if (code < 0) {
@@ -292,17 +294,20 @@ static void stop_units(struct resource *r, struct resource_context *c)
 {
     struct units *u = r->self;
     const bool is_orphan = c->supervisor->tenure.has_raftctl_died;
+    const bool is_planned =
+        c->supervisor->tenure.is_planned_move || relay_has_received(&c->signal_relay, SIGTERM);
+    const uint64_t grace_ms = is_planned ? resource_planned_grace_ms(c) : u->task.settings.grace_ms;
 
     if (is_orphan) { /* those processes and descriptors were raftctl's */
         u->manager.pid = u->guard.pid = 0;
         u->next_manager_start_at = 0;
     }
     set_last_report(u, UNIT_REPORT_STOPPING, UNIT_WHY_NO_ANSWER);
-    u->kill_at = ctl_deadline_in(is_orphan ? 0 : u->task.settings.grace_ms);
+    u->kill_at = ctl_deadline_in(is_orphan ? 0 : grace_ms);
     u->report_stuck_at = u->kill_at + STUCK_MS;
     gate_close(u->task.dir.text);
     if (u->guard.pid) {
-        guard_set_grace(&u->guard, u->task.settings.grace_ms);
+        guard_set_grace(&u->guard, grace_ms);
         guard_stop_program(&u->guard);
     }
     if (last_command(u) != UNIT_COMMAND_KILL) {
@@ -315,13 +320,20 @@ static void stop_units(struct resource *r, struct resource_context *c)
 static struct unit_machine_settings settings_from_options(const struct invocation *inv,
                                                           uint64_t grace_ms)
 {
-    return (struct unit_machine_settings){
+    const char *barriers = inv->given[OPT_BARRIER]
+                               ? inv->text[OPT_BARRIER]
+                               : getenv("RAFTCTL_BARRIER"); /* NOLINT(concurrency-mt-unsafe) */
+    struct unit_machine_settings settings = {
         .grace_ms = grace_ms,
         .start_timeout_ms = options_number(inv, OPT_CHECK_START, 0),
         .kills_mount_users = inv->given[OPT_FORCE_UNMOUNT],
         .is_dry_run = inv->given[OPT_DRY_RUN],
-        .overrides = {.needs_no_barrier = options_waive_barrier(inv),
+        .overrides = {.needs_no_barrier = barriers && strcasecmp(barriers, "none") == 0,
                       .is_unsupervised = options_allow_unsupervised(inv)}};
+
+    (void)snprintf(settings.overrides.barriers, sizeof settings.overrides.barriers, "%s",
+                   barriers ? barriers : "");
+    return settings;
 }
 
 /* Sends the reloaded settings to the unit manager. A stop that has already begun keeps its grace

@@ -3,7 +3,9 @@
 Each host is a mount namespace. The service takes a file lock that all hosts share, so an overlap is not missed."""
 import concurrent.futures
 import os
+import re
 import signal
+import socket
 import subprocess
 
 import pytest
@@ -292,6 +294,17 @@ def test_a_block_device_without_a_barrier_is_refused(hosts):
     a.until_it_runs()
 
 
+def test_a_barrier_counts_only_by_its_name(hosts):
+    a, file = hosts[0], "unit = own.service\n" + DISK
+    (a.dir / "properties.data.mount").write_text("What=/dev/sda1\n")
+    (a.dir / "properties.own.service").write_text("Type=oneshot\nRemainAfterExit=yes\n")
+    for done in (a.dry_run(file), a.dry_run(file + "barrier = other\n")):
+        assert done.returncode == FAILED and "RAFTCTL_BARRIER=none" in done.stderr, done.stderr
+    for done in (a.dry_run(file + "barrier = own.service\n"), a.dry_run(file, ("env", "RAFTCTL_BARRIER=own")),
+                 a.dry_run("unit = raftd-reserve@sda.service\n" + DISK)):
+        assert done.returncode == 0, done.stderr
+
+
 def test_a_reload_without_the_override_changes_nothing(hosts):
     a = hosts[0]
     (a.dir / "properties").write_text("What=/dev/sda1\n")
@@ -333,6 +346,34 @@ def test_a_unit_that_runs_a_docker_container_is_refused(hosts):
         assert (done.returncode == FAILED) == ("db.service runs a Docker container" in done.stderr) == is_refused
     assert a.dry_run("unit = db.service\nunsupervised = yes\n").returncode == 0
     assert a.dry_run("unit = db.service\n", ("env", "RAFTCTL_UNSUPERVISED=yes")).returncode == 0
+
+
+def test_a_oneshot_that_starts_a_docker_container_is_refused(hosts):
+    (hosts[0].dir / "properties").write_text(
+        "Type=oneshot\nRemainAfterExit=yes\n"
+        "ExecStart={ path=/usr/bin/docker ; argv[]=docker compose up -d ; ignore_errors=no }\n"
+        "ExecStart={ path=/bin/true ; argv[]=true ; ignore_errors=no }\n")
+    done = hosts[0].dry_run("unit = db.service\n")
+    assert done.returncode == FAILED and "db.service runs a Docker container" in done.stderr
+    assert hosts[0].dry_run("unit = db.service\nunsupervised = yes\n").returncode == 0
+
+
+@pytest.mark.parametrize("timeout, line, grace_s", [
+    ("5min 1.500000s", "", 301), ("infinity", "", 900), ("10s 5ms", "", 90), ("1h", "grace = 7s\n", 7)])
+def test_a_planned_stop_gives_a_unit_its_own_timeout(hosts, timeout, line, grace_s):
+    """raftctl asks systemd for the grace and 30 s."""
+    a = hosts[0]
+    (a.dir / "properties.db.service").write_text(f"TimeoutStopUSec={timeout}\n")
+    a.write("unit = db.service\n" + line)
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+        systemd.bind("")
+        systemd.settimeout(60)
+        job = a.serve({"NOTIFY_SOCKET": "@" + systemd.getsockname()[1:].decode()})
+        a.until_it_runs()
+        job.signal(signal.SIGTERM)
+        while not (found := re.search(rb"EXTEND_TIMEOUT_USEC=(\d+)", systemd.recv(4096))):
+            pass
+    assert int(found[1]) == (grace_s + 30) * 10**6
 
 
 def test_a_companion_whose_stop_has_failed_keeps_the_lock(hosts):

@@ -352,8 +352,12 @@ static void report_units_health(const struct unit_step *x, const struct unit_hea
 
         up->is_restarting = v->is_restarting && h->is_up;
         up->cause = v->cause;
-        if (v->is_restarting && h->is_up && x->machine->has_new_poll &&
-            !unit_step_has_action(x, UNIT_ACTION_REPORT)) {
+        const uint64_t stop_timeout_ms = unit_group_stop_timeout_ms(x->group, 0);
+        const bool has_news = (v->is_restarting && h->is_up && x->machine->has_new_poll) ||
+                              stop_timeout_ms != h->stop_timeout_ms;
+
+        h->stop_timeout_ms = stop_timeout_ms;
+        if (has_news && !unit_step_has_action(x, UNIT_ACTION_REPORT)) {
             unit_step_add_action(x, UNIT_ACTION_REPORT);
         }
         h->is_up = true;

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/minmax.h"
 #include "base/shell.h"
 #include "supervisor/rules/step.h"
 
@@ -440,6 +441,18 @@ const struct unit_slot *unit_group_parse_poll(struct unit_group *t, const char *
     return NULL;
 }
 
+uint64_t unit_group_stop_timeout_ms(const struct unit_group *t, uint64_t usual_ms)
+{
+    uint64_t sum_ms = 0;
+
+    UNIT_GROUP_EACH (t, s) {
+        const uint64_t ms = s->is_guarded ? unit_stop_timeout_ms(&s->unit) : 0;
+
+        sum_ms += ms > usual_ms ? ms : 0;
+    }
+    return max_u64(usual_ms, min_u64(sum_ms, UNIT_STOP_MS_MAX));
+}
+
 /* ---- Gates, refusals and warnings ---- */
 
 bool unit_slot_needs_gate(const struct unit_slot *s)
@@ -529,10 +542,22 @@ static bool needs_disk_fencing(const struct unit *u)
            strcmp(u->type, "gfs2") != 0 && strcmp(u->type, "ocfs2") != 0;
 }
 
-/* Returns true if a barrier unit starts before the mount. Users may write their own barriers, so
- * any oneshot service that the mount waits for counts, except those of systemd, such as
- * systemd-cryptsetup@ and systemd-fsck@. */
-static bool has_disk_fencing_unit(const struct unit_group *t, const struct unit_slot *mount)
+/* Returns true if one of the blank-separated `names` is that of the service. A name may lack
+ * ".service", and one that ends with @ stands for all instances of that template. */
+static bool is_service_among(const char *service, const char *names)
+{
+    for (size_t size; (size = strcspn(names += strspn(names, " "), " ")); names += size) {
+        if (strncmp(service, names, size) == 0 &&
+            (names[size - 1] == '@' || !service[size] || strcmp(service + size, ".service") == 0)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns true if a shipped barrier, or one of the user's `barriers`, is up before the mount. */
+static bool has_barrier(const struct unit_group *t, const struct unit_slot *mount,
+                        const char *barriers)
 {
     const unsigned required = RELATION_STARTS | RELATION_ENDS_WITH | RELATION_AFTER;
 
@@ -542,22 +567,12 @@ static bool has_disk_fencing_unit(const struct unit_group *t, const struct unit_
             (unit_group_relation(t, mount, s) & required) == required;
 
         if (s->is_guarded && is_earlier && unit_is_remaining_oneshot(&s->unit) &&
-            !begins_with(s->unit.id, "systemd-")) {
+            (is_service_among(s->unit.id, "raftd-reserve@ raftd-drbd@ raftd-power@") ||
+             is_service_among(s->unit.id, barriers))) {
             return true;
         }
     }
     return false;
-}
-
-/* Returns true if the service starts a Docker container. systemd shows a command as "{
- * path=/usr/bin/docker ; argv[]=docker run db ; ... }". */
-static bool runs_docker(const struct unit *u)
-{
-    const char *command = u->start_command;
-
-    return unit_is_daemon(u) &&
-           (strstr(command, "/docker ; argv") || strstr(command, "/docker-compose ; argv")) &&
-           (strstr(command, " run ") || strstr(command, " start ") || strstr(command, " up "));
 }
 
 #define RUN_ANYWAY ". To run it anyway, write unsupervised = yes or set RAFTCTL_UNSUPERVISED=yes"
@@ -584,7 +599,7 @@ static bool is_unsupervised(const struct unit_group *t, const struct unit_slot *
                    "it at once. Remove RefuseManualStop= from it" RUN_ANYWAY,
                    u->id);
     }
-    return s->is_guarded && runs_docker(u) &&
+    return s->is_guarded && u->runs_docker &&
            SAY("%s runs a Docker container, which a kill of the unit does not stop, so two hosts "
                "could run it at once. Use Podman with --cgroups=split" RUN_ANYWAY,
                u->id);
@@ -596,10 +611,11 @@ bool unit_group_is_unsafe(const struct unit_group *t, const struct unit_slot *s,
     const struct unit *u = &s->unit;
 
     if (s->is_guarded && !overrides->needs_no_barrier && needs_disk_fencing(u) &&
-        !has_disk_fencing_unit(t, s)) {
+        !has_barrier(t, s, overrides->barriers)) {
         return SAY("%s mounts a block device without a barrier, so an earlier holder could corrupt "
-                   "the file system. Name a barrier such as raftd-reserve@ before it: see \"Shared "
-                   "disks\" in raftctl(1). To mount it anyway, write barrier = none or set "
+                   "the file system. Start a barrier such as raftd-reserve@ before it: see "
+                   "\"Shared disks\" in raftctl(1). For your own barrier, write barrier = UNIT or "
+                   "set RAFTCTL_BARRIER=UNIT. To mount it anyway, write barrier = none or set "
                    "RAFTCTL_BARRIER=none",
                    u->id);
     }

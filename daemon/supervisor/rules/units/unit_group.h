@@ -69,6 +69,9 @@ void unit_group_add(struct unit_group *t, const char *name); /* adds a possible 
 const struct unit_slot *unit_group_parse_poll(struct unit_group *t, const char *text);
 bool unit_group_is_all_inactive(const struct unit_group *t); /* no guarded unit is known to run */
 bool unit_group_is_fully_polled(const struct unit_group *t); /* no unit that matters is unread */
+/* Returns the sum of the guarded units' stop timeouts that exceed `usual_ms`, because the units stop
+ * one after the other. The result is between `usual_ms` and UNIT_STOP_MS_MAX. */
+uint64_t unit_group_stop_timeout_ms(const struct unit_group *t, uint64_t usual_ms);
 
 static inline bool unit_group_is_configured(const struct unit_group *t, const struct unit_slot *s)
 {
@@ -97,8 +100,9 @@ bool unit_group_find_warning(const struct unit_group *t, const struct unit_slot 
                              char why[UNIT_WHY_SIZE]);
 
 struct unit_group_overrides {
-    bool needs_no_barrier; /* barrier = none */
-    bool is_unsupervised;  /* unsupervised = yes */
+    bool needs_no_barrier;             /* barrier = none */
+    char barriers[2 * UNIT_NAME_SIZE]; /* the user's own barriers, separated by blanks */
+    bool is_unsupervised;              /* unsupervised = yes */
 };
 
 /* Returns true, with the reason, if a unit of the service could continue its work beside the next

@@ -152,6 +152,7 @@ struct unit_machine { /* read-only outside this directory */
 
     struct unit_hold_state {
         bool has_reset_failed_units, is_up, has_failed, is_paused;
+        uint64_t stop_timeout_ms;      /* of all units, as of the last report */
         uint32_t failed_start_count;   /* failed attempts of the current start */
         mono_ms last_start_attempt_at; /* these three are about the last attempt */
         bool has_start_failed_fast;

@@ -121,13 +121,15 @@ static void run_event(const char *line, const char *text, struct buf *right)
 static void run_line(const char *line, const char *text, struct buf *right)
 {
     if (has(line, "lock")) {
-        const struct unit_machine_settings settings = {
+        struct unit_machine_settings settings = {
             .grace_ms = number(line, "grace=", 90000),
             .start_timeout_ms = number(line, "check-start=", 0),
             .kills_mount_users = has(line, "force-unmount"),
             .is_dry_run = has(line, "dry-run"),
             .overrides.needs_no_barrier = has(line, "barrier=none")};
 
+        (void)snprintf(settings.overrides.barriers, sizeof settings.overrides.barriers, "%s",
+                       has(line, "barriers") ? "a b lv own@" : "");
         world_begin(&w, &settings, has(line, "leftovers"));
         take_words(line, true);
     } else if (strchr("0123456789", line[strspn(line, " ")])) {
