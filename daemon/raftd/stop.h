@@ -18,6 +18,8 @@
 
 #include <stdint.h>
 
+#include "base/minmax.h"
+
 enum { STOP_REPEAT_MS = 500 };
 
 /* Without shutdown_transfer_timeout, a stop has STOP_USUAL_MS for the handover and the open
@@ -29,6 +31,14 @@ enum { STOP_USUAL_MS = 5000, STOP_PROGRAMS_MS = 90000 };
 static inline uint64_t stop_timeout_ms(uint64_t setting_ms, bool awaits_programs)
 {
     return setting_ms ? setting_ms : STOP_USUAL_MS + (awaits_programs ? STOP_PROGRAMS_MS : 0U);
+}
+
+/* Returns how long a voter may wait for the programs of the cluster. That is a part of the whole
+ * stop, and leaves some time for the handover and the open requests. */
+static inline uint32_t stop_quorum_wait_ms(uint64_t setting_ms, uint64_t election_timeout_ms)
+{
+    return setting_ms ? (uint32_t)(setting_ms - min_u64(election_timeout_ms, setting_ms / 2))
+                      : STOP_PROGRAMS_MS;
 }
 
 void stop_install_handlers(void); /* Installs the handlers for SIGTERM, SIGINT and SIGHUP. */

@@ -152,7 +152,7 @@ def test_the_configuration_below_a_prefix_names_its_own_paths(tmp_path):
                                   "raftd-leftover@", "raftd-reboot", "raftd-step-down", "raftd-wait-online"])
 def test_units_name_what_is_installed(installed, name):
     text = (prefix_of(installed) / f"lib/systemd/system/{name}.service").read_text()
-    program = re.search(r"^Exec(?:Start=|Stop=-)(\S+)", text, re.M).group(1)
+    program = re.search(r"^Exec(?:Start=|Stop=-)(?:.*\|\| exec )?(\S+)", text, re.M).group(1)
     assert (installed / program[1:]).is_file(), program
     assert os.path.dirname(program) in re.search(r"^RequiresMountsFor=(.*)", text, re.M).group(1).split()
     for page, section in re.findall(r"man:([\w.-]+)\((\d)\)", text):

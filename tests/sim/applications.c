@@ -290,7 +290,7 @@ static sim_us waits(struct copy_of c)
     }
     if (leads && !c.a->app.is_exec) {
         claims_ask(c.s, c.h);
-    } else if (leads && !node_holder_stop_request(c.h->node).is_requested && hold(c) &&
+    } else if (leads && !node_holder_stop_request(c.h->node).bars_new_claims && hold(c) &&
                c.x->until) {
         c.x->phase = SIM_EXEC_RUNS;
         return within(c.s, 0.2);

@@ -395,6 +395,8 @@ void copies_disturb(struct sim *s)
         copies_hand_over(s, c->host);
     } else if (dice == 6 && host_is_up(c->host)) {
         c->host->calls->is_drained = !sim_dice(s, 2);
+    } else if (dice == 7) {
+        stops_request(s, &s->hosts[sim_dice(s, s->knobs.hosts)], 1 + (uint32_t)sim_dice(s, 8000));
     }
     if (!sim_dice(s, 3)) {
         copy_pause(&s->outage->copies->all[sim_dice(s, s->outage->copies->count)]);

@@ -56,11 +56,11 @@ struct copy {
     uint64_t link, life; /* the number of its connection, or 0; and of the host then */
     struct parcels requests, events;
     struct copy_call calls[COPY_CALLS];
-    bool watches, saw_claim;     /* the stream of `watch` */
-    struct application app;      /* of an exec with a name, as raftd has it */
-    uint64_t app_link, app_life; /* on which it was announced */
-    struct raftd_query tie;      /* the last request for its lease that raftd has got */
-    sim_us tie_ends_at;          /* raftd then revokes that lease; SIM_NEVER: it does not */
+    bool watches, saw_claim, saw_offer; /* the stream of `watch` */
+    struct application app;             /* of an exec with a name, as raftd has it */
+    uint64_t app_link, app_life;        /* on which it was announced */
+    struct raftd_query tie;             /* the last request for its lease that raftd has got */
+    sim_us tie_ends_at;                 /* raftd then revokes that lease; SIM_NEVER: it does not */
 };
 
 struct start { /* of a program */

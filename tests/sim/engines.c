@@ -76,7 +76,7 @@ bool engine_is_drained(const struct sim *s, const struct sim_host *h)
 {
     bool is_drained = engine_due(h) > host_clock(s, h);
 
-    for (uint32_t i = 0; h->calls && i < SIM_ATTEMPTS; i++) {
+    for (uint32_t i = 0; h->calls && s->contest && i < SIM_ATTEMPTS; i++) {
         const struct attempt *a = &s->contest->attempts[i];
 
         is_drained = is_drained && (a->host != h || a->is_over);

@@ -184,6 +184,7 @@ void host_start(struct sim *s, struct sim_host *h)
     h->taken_term = 0;
     h->applied = 0;
     h->retiring = false;
+    h->stop = (struct sim_stop){};
     h->knew_removed = false;
     memset(h->told, 0, sizeof h->told);
     node_start(h->node, host_clock(s, h), &fresh);
@@ -376,6 +377,7 @@ static void end_turn(struct sim *s, struct sim_host *h, bool was_persisted)
 
     engine_ask(s, h);
     ability_note(s, h, &unable);
+    stops_note(h);
     node_set_holder_grace(h->node, holders_max_grace_ms(&h->holders, host_clock(s, h)));
     struct node_out *out = node_end_turn(h->node);
 
@@ -394,6 +396,7 @@ static void end_turn(struct sim *s, struct sim_host *h, bool was_persisted)
     check_turn(s, h);
     applications_note_turn(s, h);
     placement_check_turn(s, h, out);
+    stops_check_turn(s, h, out);
     ability_check_turn(s, h, &unable);
     expiry_turn(s, h, out);
     watchers_turn(s, h);
@@ -431,6 +434,8 @@ static void end_turn(struct sim *s, struct sim_host *h, bool was_persisted)
     }
     if (h->retiring && node_is_ready_to_exit(h->node) && engine_is_drained(s, h)) {
         retired(s, h);
+    } else {
+        stops_continue(s, h);
     }
 }
 

@@ -101,4 +101,7 @@ const char *const sim_invariants[SIM_INVARIANTS + 1] = {
     [39] =
         "A leader swaps a voter for a learner only on request, or if `replace_voter_after` is set "
         "and that voter has not answered it for that long. Each swap ends with a promotion.",
+    [40] = "A leader lets stopping voters go only if a quorum remains without all that any leader "
+           "has let go, or if the programs under `exec` have stopped. If their hosts shut down, "
+           "the holders of locks on the members that answer have stopped, too.",
 };

@@ -213,10 +213,11 @@ static void report(const struct shared *sh, const struct options *o, time_t star
                  " passed gaps (%" PRIu64 " of ranges), %" PRIu64 " wins, %" PRIu64
                  " moves, %" PRIu64 " evictions, %" PRIu64 " recoveries, %" PRIu64
                  " memberships of 9 voters, %" PRIu64 " starts of copies, %" PRIu64
-                 " planned stops, %" PRIu64 " swaps (%" PRIu64 " with a leader that dies)",
+                 " planned stops, %" PRIu64 " stops of a quorum, %" PRIu64 " swaps (%" PRIu64
+                 " with a leader that dies)",
                  t.leases, t.expiries, t.keepalives, t.watched, t.cancellations, t.histories,
                  t.gaps, t.range_gaps, t.wins, t.moves, t.evictions, t.recoveries, t.largest,
-                 t.copies, t.stops, t.swaps, t.swaps_cut);
+                 t.copies, t.stops, t.quorum_stops, t.swaps, t.swaps_cut);
     report_truth(&t);
     (void)fflush(stdout);
 }

@@ -1,6 +1,5 @@
 /* Injects faults. Each seed allows a random subset of them, so that rare combinations get enough
  * runs. */
-#include "contestants.h"
 #include "hints.h"
 #include "sim.h"
 
@@ -18,7 +17,7 @@ enum fault {
     FAULT_BURST,
     FAULT_WIPE,      /* a data directory is lost */
     FAULT_OLD_DISK,  /* an earlier data directory of the host comes back */
-    FAULT_RETIRE,    /* a host is asked to stop, and is started again */
+    FAULT_RETIRE,    /* hosts are asked to stop, and are started again */
     FAULT_AIM,       /* the hosts that a change or a hand-over concerns are hit */
     FAULT_NEAR_MISS, /* the leader is cut off for about T, and comes back with its lease */
     FAULT_LURE,      /* one host misses the leader, while the hosts that hear it restart */
@@ -317,16 +316,9 @@ static void retire(struct sim *s)
 {
     struct sim_host *h = &s->hosts[victim(s)];
 
-    if (!s->knobs.churn || !host_is_up(h) || h->paused_until > s->now || h->retiring) {
-        return;
+    if (s->knobs.churn) {
+        stops_request(s, h, (uint32_t)sim_range(s, 1, sim_timeouts(s, 6) / 1000));
     }
-    h->retiring = true;
-    h->retire_deadline = host_clock(s, h) + sim_range(s, 1, sim_timeouts(s, 6) / 1000);
-    sim_trace(s, h, "is asked to stop");
-    host_begin(s, h);
-    node_begin_shutdown(h->node, h->retire_deadline);
-    engine_drain(h);
-    host_end(s, h);
 }
 
 bool nemesis_aims(const struct sim *s)

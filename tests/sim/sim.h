@@ -20,6 +20,7 @@
 #include "raftd/server/stall.h"
 #include "scans.h"
 #include "stats.h"
+#include "stops.h"
 #include "vdisk.h"
 
 enum {
@@ -196,6 +197,7 @@ struct sim_host {
     uint32_t timeout_ms; /* T of its process */
     bool founder_listed;
     bool bootstraps;
+    struct sim_stop stop;
     bool retiring;
     mono_ms retire_deadline; /* its clock */
 
@@ -538,7 +540,7 @@ void sim_where(char *text, unsigned text_size);
 
 /* ---- invariants.c ---- */
 
-enum { SIM_INVARIANTS = 39 };
+enum { SIM_INVARIANTS = 40 };
 extern const char *const sim_invariants[SIM_INVARIANTS + 1]; /* [number]; 0 is none */
 
 /* ---- heap.c ---- */

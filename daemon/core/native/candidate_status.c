@@ -32,9 +32,18 @@ static raft_id preferred_member(const struct call *call)
     return id && membership_find(raft_membership(node_raft(node)), id) ? id : 0;
 }
 
+/* Returns true if a shutdown keeps the client from the lock. A new client is not a standby, so a
+ * job that is part of the shutdown can still take a free lock. */
+static bool is_excluded_by_shutdown(const struct call *call, bool is_standby)
+{
+    const struct cluster_stop stop = node_stop_get(call->calls->config.node).cluster;
+
+    return stop.stops_locks || (stop.bars_starts && is_standby);
+}
+
 bool native_member_is_drained(const struct call *call)
 {
-    return call->calls->is_drained ||
+    return call->calls->is_drained || is_excluded_by_shutdown(call, false) ||
            node_is_leaving(call->calls->config.node, call->calls->config.id);
 }
 
@@ -45,11 +54,13 @@ struct lock_pause native_find_pause(const struct call *call)
 
 /* Returns the status flags that say why the client has to stay outside the queue, or 0 if it need
  * not. */
-static uint32_t queue_exclusion_flags(const struct call *call)
+static uint32_t queue_exclusion_flags(const struct call *call, bool is_standby)
 {
     const struct lock_pause pause = native_find_pause(call);
     const uint32_t flags =
-        (native_member_is_drained(call) ? CANDIDATE_DRAINED : 0U) |
+        (native_member_is_drained(call) || is_excluded_by_shutdown(call, is_standby)
+             ? CANDIDATE_DRAINED
+             : 0U) |
         (pause_excludes_member(&pause, call->calls->config.id) ? CANDIDATE_PAUSED : 0U);
 
     return native_request(call)->status_record_flags & CANDIDATE_DRAINABLE ? flags : 0;
@@ -57,12 +68,15 @@ static uint32_t queue_exclusion_flags(const struct call *call)
 
 bool native_must_stay_outside(const struct call *call)
 {
-    return queue_exclusion_flags(call) != 0;
+    return queue_exclusion_flags(call, false) != 0;
 }
 
-void native_put_drain_fields(const struct call *call, struct jw *j)
+void native_put_drain_fields(const struct call *call, bool is_standby, struct jw *j)
 {
-    jw_bool_if_true(j, "drained", native_must_stay_outside(call));
+    const bool is_excluded = queue_exclusion_flags(call, is_standby) != 0;
+
+    jw_bool_if_true(j, "drained", is_excluded);
+    jw_bool_if_true(j, "shutdown", is_excluded && is_excluded_by_shutdown(call, is_standby));
     jw_bool_if_true(j, "paused_here",
                     native_find_pause(call).pinned_member == call->calls->config.id);
 }
@@ -110,7 +124,7 @@ void native_put_status_record(const struct call *call, uint32_t flags, struct bl
         .lease = call->lease,
         .flags = flags | (r->status_record_flags & CANDIDATE_CLIENT_FLAGS) |
                  (preferred_member(call) == call->calls->config.id ? CANDIDATE_PREFERRED : 0) |
-                 (flags ? queue_exclusion_flags(call) : 0),
+                 (flags ? queue_exclusion_flags(call, true) : 0),
         .member = call->calls->config.id,
         .setup_hash = r->setup_hash,
         .confirmed_choice = r->confirmed_choice,
@@ -307,7 +321,8 @@ static bool lock_stays_with_leader(const struct call *call)
 
     raft_view_get(node_raft(call->calls->config.node), &view);
     return native_request(call)->status_record_flags & CANDIDATE_FOLLOWS_LEADER &&
-           view.state == RAFT_LEADER && !native_find_pause(call).revision;
+           view.state == RAFT_LEADER && !native_find_pause(call).revision &&
+           !is_excluded_by_shutdown(call, false);
 }
 
 void native_put_candidate_status(const struct call *call, const struct state_kv *own,
@@ -316,7 +331,7 @@ void native_put_candidate_status(const struct call *call, const struct state_kv 
     const struct admin_request *r = native_request(call);
 
     if (own->lease != holder->lease || !lock_stays_with_leader(call)) {
-        native_put_drain_fields(call, j);
+        native_put_drain_fields(call, own->lease != holder->lease, j);
     }
     native_put_setup_difference(call, holder, j);
     put_better_waiter_fields(call, own, own->lease == holder->lease, j);

@@ -81,7 +81,8 @@ struct lock_pause native_find_pause(const struct call *call);
 /* Returns true if the client has to stay outside the queue, because this member is drained or
  * excluded by a pause, and the client understands such an answer. */
 bool native_must_stay_outside(const struct call *call);
-void native_put_drain_fields(const struct call *call, struct jw *j);
+/* `is_standby` is true if the client is known to wait, in the queue or outside it. */
+void native_put_drain_fields(const struct call *call, bool is_standby, struct jw *j);
 void native_put_member_label(struct buf *out, const struct call *call, raft_id id);
 /* Ends the call with an error about the candidate with this lease. The sentence is `subject`, the
  * lease and its member in parentheses, and `rest`. */

@@ -176,7 +176,7 @@ static void reply_drained(struct call *call)
 {
     struct jw json = jw_begin_object(call_text_buffer(call));
 
-    native_put_drain_fields(call, &json);
+    native_put_drain_fields(call, true, &json);
     lock_put_pause(&json, call->calls->config.node, native_lock_name(call));
     jw_object_end(&json);
     native_reply(call);
@@ -395,6 +395,7 @@ static uint64_t watched_state_hash(const struct call *call, const struct state_k
     const struct candidate_flags c = candidate_flags_find(call_state(call), lease);
     const uint32_t noted =
         status_record_find(call_state(call), native_lock_name(call), lease).flags;
+    const struct cluster_stop stop = call->calls->cluster_stop;
     struct state_kv own;
     const uint64_t facts[] = {
         c.member,
@@ -405,7 +406,8 @@ static uint64_t watched_state_hash(const struct call *call, const struct state_k
             lock_read_flags(call_state(call), native_lock_name(call), lease).is_down_while_paused,
         c.chosen_revision,
         native_find_pause(call).revision,
-        call->calls->is_drained && lease != holder->lease,
+        (call->calls->is_drained || (call->lease && stop.bars_starts)) && lease != holder->lease,
+        call->lease && stop.stops_locks,
         call->lease && lock_queue_own_key(&call->candidate->queue_entry, call_state(call), &own)};
 
     return hash64(lock_holder_hash(holder), facts, sizeof facts) | 1U;

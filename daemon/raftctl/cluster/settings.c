@@ -37,6 +37,12 @@ void render_log_level(const struct command_result *r, struct buf *out)
     ctl_note(r->ctl, "this node logs at %s until it restarts", log_level_name(level));
 }
 
+void render_prepared_shutdown(const struct command_result *r, struct buf *out)
+{
+    (void)out;
+    ctl_note(r->ctl, "no standby starts on this host until raftd restarts");
+}
+
 /* Appends a line with `title` and the comma-separated names in `keys`, or nothing if `keys` is
  * empty. */
 static void put_setting_names(struct buf *out, const char *title, const json_t *keys)

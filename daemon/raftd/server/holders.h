@@ -34,6 +34,7 @@ struct holders {
         char name[APPLICATION_NAME_SIZE];
     } *execs; /* in the order of their arrival */
     uint32_t execs_count, execs_capacity;
+    bool were_new_claims_barred;  /* as the streams of the execs last showed it */
     uint32_t stop_delaying_count; /* programs that delay the stop of raftd, as of the last turn */
     mono_ms
         job_wait_report_expiry; /* the last `note-wait` is valid until then; 0 if there is none */

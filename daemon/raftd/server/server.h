@@ -249,7 +249,9 @@ struct server {
 
     bool has_started;      /* raftd_open() succeeded */
     bool is_shutting_down; /* stopping: no new requests are accepted, open ones are finished */
-    mono_ms stop_deadline; /* the deadline of the stop; 0: no turn has seen `stop_wanted` */
+    mono_ms stop_limit;    /* the latest end of the whole stop; 0: no turn has seen `stop_wanted` */
+    mono_ms stop_deadline; /* the deadline of the stop; 0 while the quorum may need this node */
+    struct node_stop logged_stop;
 
     struct server_file_integrity integrity;
     struct server_disk_health disk_health;

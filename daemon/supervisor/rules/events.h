@@ -82,6 +82,7 @@ struct query_answer { /* raftd's response to a query, or a message of a stream *
     bool is_start_awaited;    /* a step-down waits until the resources are ready */
     bool is_evicted;          /* the lease is no longer renewed, but has not expired yet */
     bool is_drained, has_better_candidate, is_preferred; /* see "Notes" in proto/PROTOCOL.md */
+    bool is_shutdown;    /* `is_drained` comes from a shutdown of this host or of the cluster */
     bool is_last_resort; /* no other host would be a better holder */
     uint64_t failures_on_member;
     uint64_t attach_timeouts; /* consecutive earlier holders whose attach has timed out */

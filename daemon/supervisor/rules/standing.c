@@ -18,6 +18,7 @@ void standing_record_drain_and_pause(const struct step *x)
     const struct query_answer *a = &x->event->answer;
 
     x->supervisor->is_drained = a->is_drained;
+    x->supervisor->is_shutdown = a->is_shutdown;
     x->supervisor->is_paused_here = a->is_paused_here;
     STEP_PRINT(x->supervisor->pause_description, "%s",
                a->pause_description ? a->pause_description : "");
@@ -31,6 +32,7 @@ bool standing_is_paused_elsewhere(const struct supervisor *s)
 const char *standing_why_drained(const struct supervisor *s)
 {
     return standing_is_paused_elsewhere(s) ? s->pause_description
+           : s->is_shutdown                ? "this host or the cluster is shutting down"
                                            : "this member is drained. raftctl undrain ends that";
 }
 

@@ -186,7 +186,7 @@ struct supervisor { /* read-only outside this directory */
     char stuck_unit_text[256];     /* as in the last EVENT_FITNESS; "" if none */
     bool has_passed_as_standby;    /* the check has passed while this host was a standby */
     enum holder_turn_result holder_turn;
-    bool is_drained;
+    bool is_drained, is_shutdown; /* as in the last answer */
     char pause_description
         [640]; /* `failure_backoff` of the last answer; "" if the lock is not paused */
     bool is_paused_here;

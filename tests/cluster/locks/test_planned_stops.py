@@ -188,7 +188,7 @@ def test_a_second_signal_ends_a_stop_at_once(make_cluster, stack):
     node = make_cluster(1, options=DEFAULT_STOP).formed()[1]
     job = runs(stack.enter_context(Exec(node, *DEAF)))
     node.signal(signal.SIGINT)
-    wait_until(lambda: "waiting for the programs of raftctl exec" in node.log_text(), 10, "raftd waits")
+    wait_until(lambda: "waiting for the programs of the cluster" in node.log_text(), 10, "raftd waits")
     wait_until(lambda: node.signal(signal.SIGINT) or job.process.poll() == LOST, 10, "the program is killed")
     node.kill()
 

@@ -30,7 +30,7 @@ TIMEOUT_S = 2 * SLOWDOWN
 TTL_S = 4 * TIMEOUT_S  # the shortest one
 WAIT_S = 10 * SLOWDOWN
 
-STOP_PROGRAMS = {"drain", "step-down"}  # that is their purpose
+STOP_PROGRAMS = {"drain", "step-down", "prepare-shutdown"}  # that is their purpose
 WAIT_FOR_THE_DISK = {"undrain"}  # they are answered after the thaw
 ARGUMENTS = {"log-level": {"text": "debug"}, "put": {"key": "other", "value": "v"}, "add-lease": {"ttl_ms": 60_000},
              "holder": {"key": "service"}, "lock-state": {"key": "service"}, "lock-history": {"key": "service"},

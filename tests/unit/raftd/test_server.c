@@ -243,7 +243,7 @@ static void test_each_command_checks_its_request(void **state)
          "end-run, "
          "forget-run, forget-lock, watch-key, watch-holder, backup, "
          "check-config, reload, log-level, overview, locks, history, history-all, "
-         "application-pids, lock-history, drain, undrain"},
+         "application-pids, lock-history, drain, undrain, prepare-shutdown"},
         {"add-server", "error invalid: member_id: "},
         {"promote", "error invalid: member_id: "},
         {"demote", "error invalid: member_id: "},
@@ -325,7 +325,7 @@ static void test_other_users_may_only_ask_for_the_leader(void **state)
         }
         count++;
     }
-    assert_int_equal(count, 64);
+    assert_int_equal(count, 65);
 }
 
 static void test_a_member_is_named(void **state)

@@ -29,6 +29,7 @@ struct leader_report {
     raft_id last_asked_leader;
     raft_term last_asked_term;
     raft_index last_asked_membership;
+    enum stop_phase last_sent_stop_phase;
     mono_ms refresh_at; /* when to ask the leader again */
 };
 
@@ -40,6 +41,8 @@ void report_init(struct node *n);
  * sender is not a member. */
 struct peer_progress *report_on_request(struct node *n, raft_id from,
                                         const struct peer_progress_ask *ask);
+/* Queues the report for a member, as an answer to its request `seq`, and returns it. */
+struct peer_progress *report_send(struct node *n, raft_id to, uint64_t seq);
 /* Stores a report from the leader, and answers the waiting clients for which it is fresh enough. */
 void report_on_answer(struct node *n, raft_id from, const struct peer_progress *p);
 /* Asks the leader for its report if that is due, and fails client requests that are overdue. */

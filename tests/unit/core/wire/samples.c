@@ -332,6 +332,8 @@ static void sample_progress(struct prng *p, struct peer_progress *out)
         .members_count = (uint32_t)prng_range(p, 0, RAFT_MEMBERS_MAX + 1),
     };
     out->problems = sample_problems(p);
+    out->stop_phase = (enum stop_phase)(out->seq % STOP_PHASES);
+    out->cluster_stop = (struct cluster_stop){out->term & 1, out->term & 2, out->term & 4};
     for (uint32_t i = 0; i < out->members_count; i++) {
         out->members[i].id = i * 1000 + (uint32_t)prng_range(p, 1, 1000);
         out->members[i].match = sample_number(p);
@@ -375,6 +377,7 @@ void sample_peer(struct prng *p, enum peer_msg_type type, struct peer_msg *out)
         return;
     case PEER_PROGRESS_ASK:
         out->progress_ask.seq = number_from(p, 1);
+        out->progress_ask.stop_phase = (enum stop_phase)(out->progress_ask.seq % STOP_PHASES);
         out->progress_ask.links = sample_links(p);
         out->progress_ask.host = sample_host(p);
         out->progress_ask.instance_list = sample_row(p, INSTANCE_LIST_MAX);
@@ -537,6 +540,8 @@ static void assert_progress_equal(const struct peer_progress *a, const struct pe
     assert_int_equal(a->last_index, b->last_index);
     assert_int_equal(a->members_count, b->members_count);
     assert_int_equal(a->application_state, b->application_state);
+    assert_int_equal(a->stop_phase, b->stop_phase);
+    assert_memory_equal(&a->cluster_stop, &b->cluster_stop, sizeof a->cluster_stop);
     assert_problems_equal(&a->problems, &b->problems);
     for (uint32_t i = 0; i < a->members_count; i++) {
         assert_int_equal(a->members[i].id, b->members[i].id);
@@ -633,6 +638,7 @@ void assert_peer_equal(const struct peer_msg *a, const struct peer_msg *b)
         return;
     case PEER_PROGRESS_ASK:
         assert_int_equal(a->progress_ask.seq, b->progress_ask.seq);
+        assert_int_equal(a->progress_ask.stop_phase, b->progress_ask.stop_phase);
         assert_memory_equal(&a->progress_ask.links, &b->progress_ask.links,
                             sizeof(struct peer_missing_links));
         assert_memory_equal(&a->progress_ask.host, &b->progress_ask.host, sizeof(struct peer_host));
