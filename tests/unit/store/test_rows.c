@@ -288,6 +288,40 @@ static void staged_rows_replace_the_old_ones_at_once(void **state)
     assert_string_equal(seen.text, "c=3 d=4 e=5 f=6 ");
 }
 
+/* The last row is out of order, like that of a long key, which is stored under a hash. */
+static void the_rows_of_a_snapshot_fill_their_pages(void **state)
+{
+    enum { COUNT = 1200, VALUE_SIZE = 1024 };
+    static const char value[VALUE_SIZE];
+    static char keys[COUNT][8];
+    static struct store_row rows[COUNT];
+    const struct store_row early = row("a", "1");
+    struct store_info info;
+    struct store_stats stats;
+    struct store_applied mark;
+    struct store_row read;
+
+    for (unsigned i = 0; i < COUNT; i++) {
+        (void)snprintf(keys[i], sizeof keys[i], "k%04u", i);
+        rows[i] = (struct store_row){keys[i], strlen(keys[i]), value, sizeof value, false};
+    }
+    struct store *s = fixture_open(*state, &info);
+    assert_int_equal(store_start(s), 0);
+    stage(s, true, rows, COUNT / 2);
+    stage(s, false, rows + COUNT / 2, COUNT / 2);
+    take_staged(s, &early, 20);
+    store_stats_get(s, &stats);
+    assert_in_range(stats.state_bytes, COUNT * VALUE_SIZE, COUNT * VALUE_SIZE * 3 / 2);
+    struct store_snapshot *stored = store_snapshot_open(s, &mark);
+    for (unsigned i = 0; i <= COUNT; i++) {
+        assert_int_equal(store_snapshot_next(stored, &read), 1);
+        assert_memory_equal(read.key, i ? keys[i - 1] : "a", read.key_size);
+    }
+    assert_int_equal(store_snapshot_next(stored, &read), 0);
+    store_snapshot_close(stored);
+    store_close(s);
+}
+
 static void a_start_deletes_staged_rows(void **state)
 {
     struct store_info info;
@@ -433,6 +467,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(staged_rows_replace_the_old_ones_at_once, fixture_setup,
+                                        fixture_teardown),
+        cmocka_unit_test_setup_teardown(the_rows_of_a_snapshot_fill_their_pages, fixture_setup,
                                         fixture_teardown),
         cmocka_unit_test_setup_teardown(a_start_deletes_staged_rows, fixture_setup,
                                         fixture_teardown),
