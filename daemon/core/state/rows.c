@@ -1,6 +1,7 @@
 #include "core/state/rows.h"
 
 #include <endian.h>
+#include <string.h>
 
 #include "base/err.h"
 #include "base/latest.h"
@@ -63,19 +64,37 @@ static struct cursor row_key_at(const void *list, uint32_t number)
                        rows->rows[number].key_size);
 }
 
+/* Appends bytes that lie at `offset` in the buffer's own memory, at or after its end. Returns their
+ * new offset. */
+static size_t move_to_end(struct buf *b, size_t offset, size_t size)
+{
+    const size_t end = b->size;
+
+    if (offset != end) {
+        memmove(b->data + end, b->data + offset, size);
+    }
+    b->size += size;
+    return end;
+}
+
+/* Works in place, so that it needs no second copy of the rows. */
 void state_rows_deduplicate(struct state_rows *rows)
 {
-    struct state_rows kept = {0};
-    bool *is_latest = latest_flag_last_per_key(rows, rows->count, row_key_at);
+    const uint32_t count = rows->count;
+    bool *is_latest = latest_flag_last_per_key(rows, count, row_key_at);
 
-    for (uint32_t i = 0; i < rows->count; i++) {
+    state_rows_clear(rows);
+    for (uint32_t i = 0; i < count; i++) {
         if (is_latest[i]) {
-            row_copy(&kept, rows, i);
+            struct state_row row = rows->rows[i];
+
+            row.key_offset = move_to_end(&rows->bytes, row.key_offset, row.key_size);
+            row.value_offset =
+                move_to_end(&rows->bytes, row.value_offset, row.deleted ? 0 : row.value_size);
+            rows->rows[rows->count++] = row;
         }
     }
     mem_free(is_latest);
-    state_rows_done(rows);
-    *rows = kept;
 }
 
 void state_rows_done(struct state_rows *rows)

@@ -54,7 +54,7 @@ def test_endless_overwrites(make_cluster):
     cluster = make_cluster(3, options={"storage.log_keep_entries": "1000"})
     shorten_quarantine(*cluster)
     cluster.formed()
-    # Memory grows until the entries kept in it fill 16 MiB.
+    # Memory grows until the entries kept in it fill 8 MiB.
     Endless(cluster, 30000, 32, 128, 6, margin=20 << 20, tell=lambda text: None).run()
 
     def short():

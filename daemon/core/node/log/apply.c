@@ -83,13 +83,25 @@ static uint32_t apply_entry(struct node *n, const struct raft_entry *e)
     return 0;
 }
 
+/* Returns the last index that may be applied now. A checkpoint needs all applied entries to be
+ * durable here, which never happens by itself while a follower catches up, because it gets entries
+ * that are already committed. So a follower with many unsaved rows waits for its own disk. */
+static raft_index last_applicable_index(const struct node *n)
+{
+    enum { UNSAVED_BYTES = 4 * 1024 * 1024 };
+    const struct raft_view view = core_view(n);
+
+    return view.leader != n->config.raft.id && node_unsaved_state_bytes(n) >= UNSAVED_BYTES
+               ? min_u64(view.commit, view.durable_index)
+               : view.commit;
+}
+
 /* Returns true if committed entries wait to be applied. Nothing is applied while a snapshot
  * replaces the state. */
 bool apply_has_pending_entries(const struct node *n)
 {
-    const struct raft_view view = core_view(n);
-
-    return state_applied_index(n->state) < view.commit && !snapshot_receive_is_installing(n);
+    return state_applied_index(n->state) < last_applicable_index(n) &&
+           !snapshot_receive_is_installing(n);
 }
 
 void apply_turn(struct node *n)
@@ -101,10 +113,9 @@ void apply_turn(struct node *n)
 
     lock_history_on_clock_step(n->lock_history, n->now, n->wall_ms);
     lock_history_catch_up(n->lock_history, n->state, n->wall_ms);
-    const struct raft_view view = core_view(n);
     while (left > 0 && keys < STATE_DELETES_MAX && n->out.fatal == 0 &&
            apply_has_pending_entries(n)) {
-        raft_index behind = view.commit - state_applied_index(n->state);
+        raft_index behind = last_applicable_index(n) - state_applied_index(n->state);
         uint32_t count = (uint32_t)min_u64(behind, APPLY_ENTRIES);
         count = min_u32(count, left);
         count = raft_read_entries(n->raft, state_applied_index(n->state) + 1, count, APPLY_BYTES,

@@ -59,11 +59,11 @@ void node_save_history(const struct node *n, size_t size_max, struct buf *out)
 
 /* ---- Checkpointing ---- */
 
-enum { ROWS_BYTES = 64 * 1024 * 1024 }; /* above this size, older versions of a row are dropped */
+enum { ROWS_BYTES = 2 * 1024 * 1024 }; /* above this size, older versions of a row are dropped */
 
 struct state_rows *checkpoint_changed_rows(struct node *n)
 {
-    /* Many changes of the same keys on a slow disk must not fill the memory. */
+    /* Many changes of the same keys must not fill the memory. */
     if (n->checkpoint.changed_rows.bytes.size > n->checkpoint.compact_above_bytes) {
         state_rows_deduplicate(&n->checkpoint.changed_rows);
         n->checkpoint.compact_above_bytes =

@@ -177,6 +177,67 @@ static void the_next_checkpoint_has_what_a_failed_one_had(void **state)
     rig_done(&g);
 }
 
+enum { LARGE_VALUE = 100000, MIB = 1 << 20 };
+
+/* Writes `count` large values to `keys` different keys. */
+static void write_large(struct rig *g, int count, int keys)
+{
+    static char value[LARGE_VALUE + 1];
+    char key[16];
+
+    memset(value, 'v', LARGE_VALUE);
+    for (int i = 0; i < count; i++) {
+        (void)snprintf(key, sizeof key, "k%d", i % keys);
+        rig_write(g, 1, (uint64_t)i + 1, key, value, 1000);
+        rig_run(g, 10);
+    }
+}
+
+static void overwritten_rows_do_not_wait_for_a_checkpoint(void **state)
+{
+    (void)state;
+    struct rig g;
+
+    rig_grow(&g, 1, 1);
+    write_large(&g, 40, 5);
+    assert_in_range(node_unsaved_state_bytes(g.nodes[1]), 5 * LARGE_VALUE, 2 * MIB + LARGE_VALUE);
+    (void)node_checkpoint_take(g.nodes[1]);
+    node_checkpoint_failed(g.nodes[1]); /* restore() needs each key only once */
+    struct node *n = born();
+    const struct node_checkpoint *f = node_checkpoint_take(g.nodes[1]);
+    assert_int_equal(restore(&g, n, f, g.disks[1].entries_count), 0); /* it checks the digest */
+    node_free(n);
+    rig_done(&g);
+}
+
+static void raise_quota(raft_id id, struct node_config *c)
+{
+    (void)id;
+    c->state_bytes_max = (uint64_t)8 * MIB;
+}
+
+static void a_follower_with_many_unsaved_rows_applies_only_durable_entries(void **state)
+{
+    (void)state;
+    struct rig g;
+
+    rig_grow_with(&g, 3, 3, raise_quota);
+    write_large(&g, 45, 45);
+    rig_run(&g, 50);
+    g.disk_held[2] = true;
+    write_some(&g, 0, 1);
+    write_some(&g, 1, 2); /* this append says that the first one is committed */
+    assert_true(rig_view(&g, 2).commit > rig_view(&g, 2).durable_index);
+    assert_true(node_checkpoint_wanted(g.nodes[2]));
+    g.disk_held[2] = false;
+    g.disk_held[1] = true;
+    write_some(&g, 2, 3); /* the leader does not wait for its disk */
+    for (raft_id id = 1; id <= 3; id++) {
+        assert_int_equal(state_applied_index(node_state(g.nodes[id])), rig_view(&g, 1).last_index);
+    }
+    rig_done(&g);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -185,6 +246,8 @@ int main(void)
         cmocka_unit_test(a_command_of_a_later_version_is_not_skipped),
         cmocka_unit_test(entries_that_the_own_log_lacks_are_not_checkpointed),
         cmocka_unit_test(the_next_checkpoint_has_what_a_failed_one_had),
+        cmocka_unit_test(overwritten_rows_do_not_wait_for_a_checkpoint),
+        cmocka_unit_test(a_follower_with_many_unsaved_rows_applies_only_durable_entries),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
