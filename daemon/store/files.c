@@ -201,6 +201,23 @@ static int put_start_counter(const struct store_env *env, MDB_txn *txn, uint64_t
     return store_env_put(env, txn, STORE_NAME_BOOT, record, sizeof record);
 }
 
+static int record_start_and_replay(struct store_files *f, MDB_txn *txn,
+                                   const struct store_config *config, struct store_contents *c)
+{
+    const struct store_commit replay = store_files_replay_commit(f);
+    struct buf used = BUF_INIT;
+
+    c->incarnation++;
+    store_record_put_version(config->version, &used);
+    int rc = store_writer_put_commit(&f->log, txn, f->entries_dbi, &replay);
+    rc = rc ? rc : put_start_counter(&f->log, txn, c->incarnation);
+    if (rc == 0) {
+        rc = store_env_put(&f->log, txn, STORE_NAME_USED, used.data, used.size);
+    }
+    buf_done(&used);
+    return rc ? store_fault_report("the start cannot be recorded", f->log.path, rc) : 0;
+}
+
 static int put_identity(const struct store_env *env, MDB_txn *txn,
                         const struct store_identity *identity)
 {
@@ -221,9 +238,6 @@ static int put_new_store_records(struct store_files *f, MDB_txn *txn,
         rc = store_env_put(&f->log, txn, STORE_NAME_HARD, record, sizeof record);
     }
     if (rc == 0) {
-        rc = put_start_counter(&f->log, txn, c->incarnation);
-    }
-    if (rc == 0) {
         rc = mdb_dbi_open(txn, STORE_NAME_LOG, MDB_INTEGERKEY | MDB_CREATE, &f->entries_dbi);
     }
     return rc ? store_fault_report("a new store cannot be written", f->log.path, rc) : 0;
@@ -238,15 +252,17 @@ static struct store_identity new_identity(raft_id id)
     return identity;
 }
 
-static int create_new_store(struct store_files *f, MDB_txn *txn, raft_id id,
+/* Fills an empty log/, and records the first start in the same transaction. */
+static int create_new_store(struct store_files *f, MDB_txn *txn, const struct store_config *config,
                             struct store_contents *c)
 {
     /* state/ gets its identity after log/. If state/ exists, log/ had an identity before. */
     if (store_dir_has_env(&f->dir, STORE_ENV_STATE)) {
         return refuse_incomplete_store(f, "log/ is empty but state/ is there: the log was lost");
     }
-    *c = (struct store_contents){.is_new_store = true, .identity = new_identity(id)};
-    return put_new_store_records(f, txn, c);
+    *c = (struct store_contents){.is_new_store = true, .identity = new_identity(config->id)};
+    const int code = put_new_store_records(f, txn, c);
+    return code ? code : record_start_and_replay(f, txn, config, c);
 }
 
 /* Reads everything in log/ besides the identity: term and vote, last version, start counter, log
@@ -294,7 +310,7 @@ static int read_or_create_log(struct store_files *f, MDB_txn *txn,
         return code;
     }
     if (!found) {
-        return create_new_store(f, txn, config->id, c);
+        return create_new_store(f, txn, config, c);
     }
     code = read_log_records(f, txn, c);
     if (code == 0 && c->identity.node_id != config->id && has_raft_data(c)) {
@@ -386,7 +402,9 @@ static int check_or_init_state_identity(struct store_files *f, MDB_txn *txn,
         return refuse_incomplete_store(f, "log/ has data but state/ is empty: the state was lost");
     }
     c->is_new_store = true;
+    MDB_dbi rows; /* created here, because a transaction of its own would take two more syncs */
     int rc = put_identity(&f->state, txn, &c->identity);
+    rc = rc ? rc : mdb_dbi_open(txn, STORE_NAME_ROWS, MDB_CREATE, &rows);
     return rc ? store_fault_report("a new store cannot be written", f->state.path, rc) : 0;
 }
 
@@ -403,28 +421,32 @@ static int open_state(struct store_files *f, const struct store_config *config,
 
 /* ---- Changing the node id ---- */
 
-/* Deletes everything in state/, including its identity. Returns LMDB's code. */
-static int delete_all_state(struct store_files *f, MDB_txn *txn)
-{
-    MDB_dbi rows;
-    int rc = mdb_dbi_open(txn, STORE_NAME_ROWS, 0, &rows);
-
-    if (rc == 0) {
-        rc = mdb_drop(txn, rows, 1); /* first, or the next drop would never free its pages */
-    }
-    return rc == 0 || rc == MDB_NOTFOUND ? mdb_drop(txn, f->state.named_records_dbi, 0) : rc;
-}
-
-static int clear_unused_state(struct store_files *f, MDB_txn *txn,
+/* Deletes the database of the rows, which has to be empty. This is a commit of its own, because
+ * the page check expects each commit to free a page. The commit that later fills the empty state/
+ * does so only by reusing pages, which must have been freed at least two commits earlier. */
+static int delete_unused_rows(struct store_files *f, MDB_txn *txn,
                               const struct store_config *config, struct store_contents *c)
 {
     MDB_val value;
+    MDB_dbi rows;
     int rc = store_env_get(&f->state, txn, STORE_NAME_APPLIED, &value);
 
     if (rc == 0) { /* state/ has rows, so log/ has lost entries */
         return refuse_other_node_id(f, config, c);
     }
-    rc = rc == MDB_NOTFOUND ? delete_all_state(f, txn) : rc;
+    rc = rc == MDB_NOTFOUND ? mdb_dbi_open(txn, STORE_NAME_ROWS, MDB_CREATE, &rows) : rc;
+    rc = rc ? rc : mdb_drop(txn, rows, 1);
+    return rc ? store_fault_report("the identity cannot be changed", f->state.path, rc) : 0;
+}
+
+/* Deletes the rest of state/, including its identity. */
+static int clear_state(struct store_files *f, MDB_txn *txn, const struct store_config *config,
+                       struct store_contents *c)
+{
+    const int rc = mdb_drop(txn, f->state.named_records_dbi, 0);
+
+    (void)config;
+    (void)c;
     return rc ? store_fault_report("the identity cannot be changed", f->state.path, rc) : 0;
 }
 
@@ -445,8 +467,11 @@ static int adopt_config_id(struct store_files *f, const struct store_config *con
                            struct store_contents *c)
 {
     raft_id before = c->identity.node_id;
-    int code = in_transaction(f, &f->state, config, c, clear_unused_state);
+    int code = in_transaction(f, &f->state, config, c, delete_unused_rows);
 
+    if (code == 0) {
+        code = in_transaction(f, &f->state, config, c, clear_state);
+    }
     if (code == 0) {
         code = in_transaction(f, &f->log, config, c, give_log_new_identity);
     }
@@ -463,23 +488,6 @@ static int adopt_config_id(struct store_files *f, const struct store_config *con
 
 /* ---- Opening the whole directory ---- */
 
-static int record_start_and_replay(struct store_files *f, MDB_txn *txn,
-                                   const struct store_config *config, struct store_contents *c)
-{
-    const struct store_commit replay = store_files_replay_commit(f);
-    struct buf used = BUF_INIT;
-
-    c->incarnation++;
-    store_record_put_version(config->version, &used);
-    int rc = store_writer_put_commit(&f->log, txn, f->entries_dbi, &replay);
-    rc = rc ? rc : put_start_counter(&f->log, txn, c->incarnation);
-    if (rc == 0) {
-        rc = store_env_put(&f->log, txn, STORE_NAME_USED, used.data, used.size);
-    }
-    buf_done(&used);
-    return rc ? store_fault_report("the start cannot be recorded", f->log.path, rc) : 0;
-}
-
 int store_files_open(const struct store_config *config, struct store_files *out,
                      struct store_contents *contents)
 {
@@ -495,6 +503,7 @@ int store_files_open_in_dir(const struct store_config *config, struct store_dir 
     struct store_files files = {.dir = *dir};
     struct store_contents c = {0};
     int code = open_log(&files, config, &c);
+    const bool is_start_recorded = c.is_new_store;
 
     if (code == 0) {
         code = open_state(&files, config, &c);
@@ -502,7 +511,7 @@ int store_files_open_in_dir(const struct store_config *config, struct store_dir 
     if (code == 0 && c.identity.node_id != config->id) {
         code = adopt_config_id(&files, config, &c);
     }
-    if (code == 0) {
+    if (code == 0 && !is_start_recorded) {
         code = in_transaction(&files, &files.log, config, &c, record_start_and_replay);
     }
     if (code != 0) {

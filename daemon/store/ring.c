@@ -14,6 +14,8 @@ enum {
     BATCH_HEAD = 16,
     HAS_HARD = 1,
     FILE_SYSTEM_PART = 32,
+    /* A first start has to fill the file with zeros. A larger existing file is still replayed. */
+    NEW_PAGES_MAX = 1024,
 };
 
 static const char later_batch[] =
@@ -29,7 +31,7 @@ uint32_t store_ring_size_in_pages(uint64_t file_system_bytes)
     uint64_t pages = file_system_bytes / FILE_SYSTEM_PART / STORE_RING_PAGE;
 
     pages = max_u64(pages, STORE_RING_PAGES_MIN);
-    return (uint32_t)min_u64(pages, STORE_RING_PAGES_MAX);
+    return (uint32_t)min_u64(pages, NEW_PAGES_MAX);
 }
 
 /* ---- Writing ---- */

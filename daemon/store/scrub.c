@@ -271,7 +271,7 @@ static bool step_in_state(struct store_scrub *s, struct store_finding *out)
     return true;
 }
 
-/* ---- The journal. It has at most 16 MiB, and takes one step ---- */
+/* ---- The journal. It has at most 4 MiB, and takes one step ---- */
 
 /* Reads the whole file and discards the data. Returns 0 or an errno. It continues after a short
  * read, which may have met a bad block. */

@@ -227,7 +227,7 @@ def test_if_only_lmdb_hangs_the_journal_fills_and_the_leader_hands_over(trio):
     with crash_after(node):
         write(node, 20, "late")
         node.cluster.settled([node], 30)
-        for _ in range(17):
+        for _ in range(5):
             put(other, "k", LARGE)
         wait_until(lambda: disk_state(node) == "stalled", 30, "the node sees that its disk hangs")
         trio.leader(among=trio.others(node), seconds=30).ok("put", "k", "v")
@@ -281,12 +281,12 @@ def test_a_snapshot_replaces_what_the_journal_has(request, make_cluster, crashes
 
 
 def push_out_of_the_cache(leader, stack):
-    """The core keeps the last 16 MiB of entries, which is more than a journal holds. But when a batch completes,
+    """The core keeps the last 8 MiB of entries, which is more than a journal holds. But when a batch completes,
     the entries that wait behind it count, too."""
-    for _ in range(12):
+    for _ in range(2):
         put(leader, "k", LARGE)
     with hung(leader, JOURNAL):
-        for index in range(leader.status()["last_index"], leader.status()["last_index"] + 6):
+        for index in range(leader.status()["last_index"], leader.status()["last_index"] + 7):
             stack.enter_context(leader.batch()).send(f"put k {LARGE}")
             wait_until(lambda i=index: leader.status()["last_index"] > i, 30, "the leader has the entry")
         committed = leader.status()["commit_index"]

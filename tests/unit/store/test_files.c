@@ -16,6 +16,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "fixture.h"
+#include "store/files.h"
 #include "store/offline.h"
 #include "store/record.h"
 
@@ -198,6 +199,25 @@ static void an_interrupted_creation_is_completed(void **state)
     }
 }
 
+/* Each commit takes two syncs, which a new member has to wait for. */
+static void a_new_store_takes_one_commit_in_each_environment(void **state)
+{
+    static const char *const names[] = {STORE_ENV_LOG, STORE_ENV_STATE};
+    struct store_info info;
+
+    store_close(fixture_open(*state, &info));
+    assert_int_equal(info.incarnation, 1);
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        struct store_env env;
+        MDB_envinfo found;
+
+        assert_int_equal(store_env_open_read_only(*state, names[i], &env), 0);
+        assert_int_equal(mdb_env_info(env.mdb, &found), 0);
+        assert_int_equal(found.me_last_txnid, 1);
+        store_env_close(&env);
+    }
+}
+
 static void an_unfinished_log_is_started_over(void **state)
 {
     char path[PATH_MAX];
@@ -325,23 +345,28 @@ static void rows_without_a_log_keep_their_id(void **state)
 
 static void drop_all(MDB_txn *txn, MDB_dbi named, void *arg)
 {
-    char rows[] = STORE_NAME_ROWS;
-
     (void)arg;
-    drop_database(txn, named, rows);
     assert_int_equal(mdb_drop(txn, named, 0), 0);
 }
 
-/* A crash left state/ without its identity, before or after log/ got the new one. */
+/* A crash left state/ without its rows, or also without its identity, before or after log/ got the
+ * new one. */
 static void taking_another_id_can_be_interrupted(void **state)
 {
+    char rows[] = STORE_NAME_ROWS;
     struct store_info info;
 
-    for (raft_id id = FIXTURE_NODE; id < FIXTURE_NODE + 2; id++) {
-        struct store_config config = fixture_config(*state);
-        store_close(fixture_open(*state, &info));
-        fixture_edit(*state, "state", drop_all, NULL);
-        config.id = id;
+    for (raft_id step = 0; step < 4; step++) {
+        char dir[PATH_MAX];
+
+        fixture_path(dir, sizeof dir, *state, (char[]){(char)('a' + step), 0});
+        struct store_config config = fixture_config(dir);
+        store_close(fixture_open(dir, &info));
+        fixture_edit(dir, "state", drop_database, rows);
+        if (step >= 2) {
+            fixture_edit(dir, "state", drop_all, NULL);
+        }
+        config.id = FIXTURE_NODE + step % 2;
         assert_int_equal(fixture_open_code(&config), 0);
         assert_int_equal(fixture_open_code(&config), 0);
     }
@@ -437,6 +462,7 @@ int main(void)
         WITH_DIR(a_lost_half_is_refused),
         WITH_DIR(a_lost_log_is_refused),
         WITH_DIR(an_interrupted_creation_is_completed),
+        WITH_DIR(a_new_store_takes_one_commit_in_each_environment),
         WITH_DIR(an_unfinished_log_is_started_over),
         WITH_DIR(damaged_records_are_refused),
         WITH_DIR(a_missing_vote_without_entries_is_refused),

@@ -143,7 +143,7 @@ static void the_size_is_a_part_of_the_file_system(void **state)
     (void)state;
     assert_int_equal(store_ring_size_in_pages(0), 256);
     assert_int_equal(store_ring_size_in_pages(100 << 20), 800);
-    assert_int_equal(store_ring_size_in_pages(UINT64_MAX), 4096);
+    assert_int_equal(store_ring_size_in_pages(UINT64_MAX), 1024);
 }
 
 /* These bytes must never change. */
