@@ -73,7 +73,7 @@ static bool is_check_running(const struct data_files_check *c)
 
 static void start_check_if_due(const struct server *s, struct data_files_check *c)
 {
-    if (c->background_job && !is_check_running(c) && s->now >= c->run_starts_at) {
+    if (!is_check_running(c) && s->now >= c->run_starts_at) {
         c->run_starts_at = s->now;
         background_job_begin(c->background_job);
     }
@@ -184,8 +184,13 @@ static void begin_scrub(struct server *s)
         f->suspects_damage ? s->now + SUSPECT_EVERY_MS : f->suspect_scrub_not_before;
     f->suspects_damage = false;
     store_scrub_begin(s->store, &server_auditor);
-    f->scrub.background_job =
-        background_job_open(s->base, "raftd-scrub", run_scrub_step, &f->scrub.job_data);
+    f->is_scrubbing = true;
+    /* The thread stays for the next scrub. Each new thread may get another of glibc's heaps, and
+     * each of these would keep the memory that the scrub has freed. */
+    if (!f->scrub.background_job) {
+        f->scrub.background_job =
+            background_job_open(s->base, "raftd-scrub", run_scrub_step, &f->scrub.job_data);
+    }
 }
 
 static void end_scrub(struct server *s)
@@ -194,8 +199,7 @@ static void end_scrub(struct server *s)
     const struct store_finding *found = &f->scrub.job_data.result;
     const bool has_failed = found->status == STORE_UNCHECKED;
 
-    (void)background_job_close(f->scrub.background_job, 0);
-    f->scrub.background_job = NULL;
+    f->is_scrubbing = false;
     f->scrub.last_result = *found;
     f->next_scrub_at = has_failed ? s->now + min_u64(SCRUB_AGAIN_MS, f->scrub_every_ms)
                                   : f->scrub_began + f->scrub_every_ms;
@@ -238,10 +242,12 @@ void server_files_turn(struct server *s)
     }
     start_check_if_due(s, &f->existence_check);
     if (may_scrub(s)) {
-        if (!f->scrub.background_job && s->now >= scrub_due(f)) {
+        if (!f->is_scrubbing && s->now >= scrub_due(f)) {
             begin_scrub(s);
         }
-        start_check_if_due(s, &f->scrub);
+        if (f->is_scrubbing) {
+            start_check_if_due(s, &f->scrub);
+        }
     }
     report_findings(s);
 }
@@ -257,8 +263,7 @@ mono_ms server_files_due(const struct server *s)
     if (!may_scrub(s) || is_check_running(&f->scrub)) {
         return presence_at;
     }
-    return mono_earlier(presence_at,
-                        f->scrub.background_job ? f->scrub.run_starts_at : scrub_due(f));
+    return mono_earlier(presence_at, f->is_scrubbing ? f->scrub.run_starts_at : scrub_due(f));
 }
 
 void server_files_open(struct server *s)

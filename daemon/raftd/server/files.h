@@ -15,7 +15,7 @@ struct server;
 struct node_out;
 
 struct data_files_check {
-    struct background_job *background_job; /* NULL if no such check is under way */
+    struct background_job *background_job; /* NULL before the first such check */
     mono_ms run_starts_at;                 /* start of the job's next run, or of the current one */
     struct store_finding last_result;      /* the result of the last finished check */
     struct files_check_job {
@@ -34,6 +34,7 @@ struct server_file_integrity {
     mono_ms scrub_began;               /* start of the latest scrub */
     mono_ms fast_scrub_from;           /* from then on, the scrub has short pauses */
     mono_ms suspect_scrub_not_before;  /* the earliest time at which a suspicion starts a scrub */
+    bool is_scrubbing;                 /* a scrub has begun, and not ended yet */
     bool suspects_damage;              /* a scrub has to begin soon */
     struct store_finding worst_damage; /* the worst damage so far; kept until the process ends */
 };

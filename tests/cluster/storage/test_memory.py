@@ -3,7 +3,7 @@ import contextlib
 
 import large_state
 import pytest
-from cost import MIB, Peaks, peak_bytes, peaks_of_command, resident_bytes
+from cost import MIB, Peaks, anonymous_bytes, peak_bytes, peaks_of_command, resident_bytes
 from grpc_client import Connection, field
 from harness import CALM, wait_until
 from views import SHORT, installed
@@ -12,7 +12,7 @@ pytestmark = pytest.mark.no_sanitizer("a sanitizer has its own allocator")
 
 KEYS, VALUE_BYTES = 60_000, 1000
 DATA = KEYS * VALUE_BYTES
-ENTRIES = 16 * MIB  # the latest entries of the log, which stay in memory
+ENTRIES = 8 * MIB  # the latest entries of the log, which stay in memory
 MAPPED = 32 * MIB  # 16 MiB of each file that is being read
 SLACK = 10 * MIB
 OPTIONS = {**CALM, **SHORT, "storage.history_bytes": "1M"}
@@ -46,6 +46,40 @@ def test_a_snapshot_leaves_nothing_behind(make_cluster, value_bytes):
     comes_down_to(other, empty + DATA * 6 // 5 + ENTRIES + SLACK)
     for node in (late, leader):
         comes_down_to(node, resident_bytes(other) * 6 // 5)
+
+
+def test_a_follower_catches_up_within_the_advised_memory(make_cluster):
+    """The log has 50 MiB of changes to 0.5 MiB of data. The manual advises 1.5 times the data plus 50 MiB."""
+    keys = 500
+    cluster = make_cluster(3, api=True, options={**CALM, "storage.map_size": []}).formed()
+    leader = cluster.leader()
+    late = cluster.others(leader)[0]
+    cluster.settled()
+    late.stop()
+    large_state.put(leader.api, (n % keys for n in range(50 * MIB // VALUE_BYTES)), VALUE_BYTES)
+    late.start(wait=False)
+    with Peaks(late.pid, is_new=True) as peaks:
+        wait_until(lambda: late.log_text().count("raftd: ready") == 2, 30, "it has started")
+        cluster.settled(seconds=60)
+    assert not installed(late)
+    assert peaks.anonymous <= keys * VALUE_BYTES * 3 // 2 + 50 * MIB
+
+
+def test_the_daily_check_of_the_files_leaves_nothing_behind(make_cluster):
+    """With few processors, glibc has fewer heaps than raftd has threads, and gives them to new threads in turn."""
+    cluster = make_cluster(1, options=CALM)
+    node = cluster[1]
+    node.env |= {"RAFTD_TEST_SCRUB_MS": "50", "MALLOC_ARENA_MAX": "12"}
+    cluster.formed()
+
+    def checks():
+        return node.log_text().count("they are intact")
+
+    def memory_after(count):
+        wait_until(lambda: checks() >= count, 60, "the files are checked")
+        return anonymous_bytes(node)
+    first = memory_after(1)
+    assert memory_after(checks() + 8) < first + MIB
 
 
 @pytest.mark.smoke
