@@ -38,9 +38,9 @@ static void find_unsteady_voters(const struct scan_context *l)
 {
     MEMBER_EACH (m, l) {
         if (node_voter_is_flapping(l->node, m->id)) {
-            const struct problem_draft draft =
-                scan_draft_for_member(l, PROBLEM_VOTER_UNSTEADY, m->id);
+            struct problem_draft draft = scan_draft_for_member(l, PROBLEM_VOTER_UNSTEADY, m->id);
 
+            draft.advice = members_crash_advice(l, m->id);
             problem_add(l->problems, &draft, "%s has dropped out %d times within %s",
                         node_label(l->node, m->id).text, PEER_DROPS_MAX,
                         human_duration_text(PEER_DROPS_MS).text);

@@ -85,6 +85,8 @@ void services_check_standbys(const struct scan_context *l, const struct service_
 void members_fill_health_facts(const struct scan_context *l, struct health_member *members,
                                struct health_facts *out);
 void members_find_problems(const struct scan_context *l);
+/* Returns the advice for the absences of a member that keeps crashing, or NULL for any other. */
+const char *members_crash_advice(const struct scan_context *l, raft_id id);
 /* Advances the service record of an application by this poll, and returns the record. */
 struct service_record *applications_update_record(const struct scan_context *l,
                                                   const struct application_table *t,

@@ -176,6 +176,43 @@ static void the_advice_for_a_silent_voter_names_the_learner(void **state)
     rig_done(&g);
 }
 
+static void leave_and_return(struct rig *g, bool is_clean)
+{
+    if (is_clean) {
+        rig_retire(g, 3, 1000);
+        rig_run(g, 100);
+    }
+    rig_kill(g, 3);
+    rig_run(g, 3000);
+    rig_restart(g, 3);
+    rig_run(g, 3000);
+}
+
+static void the_network_is_not_blamed_for_a_member_that_keeps_crashing(void **state)
+{
+    static const enum problem_code codes[] = {PROBLEM_MEMBER_SILENT, PROBLEM_VOTER_UNSTEADY};
+    struct rig g;
+
+    (void)state;
+    rig_grow(&g, 3, 3);
+    rig_run(&g, 1000);
+    leave_and_return(&g, true);
+    leave_and_return(&g, false);
+    assert_false(node_peer_keeps_crashing(g.nodes[1], 3));
+    leave_and_return(&g, false);
+    rig_kill(&g, 3);
+    rig_run(&g, 3000);
+    for (raft_id at = 1; at <= 2; at++) {
+        for (size_t i = 0; i < sizeof codes / sizeof *codes; i++) {
+            assert_non_null(strstr(listed(&g, at, codes[i], true), "out of memory"));
+            assert_null(strstr(listed(&g, at, codes[i], true), "network"));
+        }
+    }
+    rig_run(&g, PEER_DROPS_MS);
+    assert_non_null(strstr(listed(&g, 1, PROBLEM_MEMBER_SILENT, true), "network"));
+    rig_done(&g);
+}
+
 static void give_odd_names(raft_id id, struct node_config *c)
 {
     (void)snprintf(c->name, sizeof c->name, "%s", id == 4 ? "a;reboot" : "twin");
@@ -198,6 +235,7 @@ static void the_commands_have_ids_if_the_names_would_not_work(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_network_is_not_blamed_for_a_member_that_keeps_crashing),
         cmocka_unit_test(only_a_cluster_at_several_sites_has_one_that_it_cannot_lose),
         cmocka_unit_test(a_voter_that_has_stopped_cleanly_has_the_time_of_a_reboot),
         cmocka_unit_test(each_dead_voter_gets_another_learner_that_has_caught_up),
