@@ -183,25 +183,29 @@ def measure(programs: list[Program], keys: int, rounds: int) -> list[Times]:
         time.sleep(ETCD_SETTLES_S)
         for number in range(rounds):
             print(f"{keys} keys: round {number + 1} of {rounds}", file=sys.stderr, flush=True)
-            for program, own in zip(programs, times):
-                for row, ms in one_round(program):
-                    own[row].append(ms)
+            for turn in range(number, number + len(programs)):  # no program is always the first
+                for row, ms in one_round(programs[turn % len(programs)]):
+                    times[turn % len(programs)][row].append(ms)
     return times
 
 
 def cells(row: str, times: list[Times]) -> list[str]:
-    """The median of each program, and with etcd the ratio of its median to raftd's."""
-    medians = [statistics.median(own[row]) for own in times]
-    return [*(f"{ms:.1f}" if ms < 10 else f"{ms:,.0f}" for ms in medians),
-            *(f"{ms / medians[0]:.1f}" for ms in medians[1:])]
+    """The median of the first program, and for each other one its median and the ratio of that to the first."""
+    def text(ms: float) -> str:
+        return f"{ms:.1f}" if ms < 10 else f"{ms:,.0f}"
+    first, *others = (statistics.median(own[row]) for own in times)
+    return [text(first), *(cell for ms in others for cell in (text(ms), f"{ms / first:.1f}"))]
 
 
-def report(build: pathlib.Path, sizes: list[int], rounds: int, with_etcd: bool) -> None:
+def report(build: pathlib.Path, against: list[pathlib.Path], sizes: list[int], rounds: int, with_etcd: bool) -> None:
     """Prints a Markdown table, with a group of columns for each number of keys."""
-    results = [measure([Raftd(build), *([Etcd()] if with_etcd else [])], keys, rounds) for keys in sizes]
+    builds = [build, *(other.resolve() for other in against)]
+    results = [measure([*map(Raftd, builds), *([Etcd()] if with_etcd else [])], keys, rounds) for keys in sizes]
+    others = [*(other.name for other in against), *(["etcd"] if with_etcd else [])]
     heads = ["command"]
     for keys in sizes:
-        heads += [f"{f'{keys:,} keys' if keys else 'empty'}: raftd, ms", *(["etcd, ms", "ratio"] if with_etcd else [])]
+        heads += [f"{f'{keys:,} keys' if keys else 'empty'}: raftd, ms",
+                  *(head for name in others for head in (f"{name}, ms", "ratio"))]
     print(f"| {' | '.join(heads)} |\n{'|---' * len(heads)}|")
     for row in ROWS:
         print(f"| {' | '.join([row, *(cell for times in results for cell in cells(row, times))])} |")
