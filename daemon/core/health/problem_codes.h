@@ -124,6 +124,9 @@
     X(ADDRESS_MISSING, "address_missing", MEMBER, CRITICAL, 5, PROBLEM_IN_LINE, \
       "A host no longer has the address that the other members dial.", \
       "Give NAME its address back. Or correct advertise and listen in [node], and restart raftd there. Then give the host a fixed address.") \
+    X(URI_MISSING, "uri_missing", MEMBER, WARNING, 5, 0, \
+      "A voter has no uri, although another voter has one. While it leads, clients get no address of the leader.", \
+      "Set uri in [node] of raftd.conf on NAME, and run raftctl reload there. If no client needs it, remove it on all members.") \
     X(PEER_PORT_OPEN, "peer_port_open", MEMBER, WARNING, 0, 0, \
       "Other hosts reach the members' port without mandatory TLS, and raftd.conf does not say that this is intended.", \
       "Switch TLS on: see tls.md. Or, if a firewall protects the port, write open = yes in [node] and the same name in [cluster] on all members, and restart raftd on NAME.") \

@@ -185,21 +185,12 @@ static void find_differing_settings(const struct scan_context *l)
 
     for (uint32_t i = 0; i < l->members->count; i++) {
         const raft_id id = l->members->members[i].id;
-        const struct node_shared_settings reported = node_member_settings(l->node, id);
 
-        members[i] =
-            (struct health_settings){id,
-                                     node_member_name(l->node, id),
-                                     {[HEALTH_ELECTION_TIMEOUT] = reported.election_timeout_ms,
-                                      [HEALTH_HEARTBEAT] = reported.heartbeat_ms,
-                                      [HEALTH_STATE_MAX] = reported.state_max_bytes,
-                                      [HEALTH_USERS] = reported.users_hash,
-                                      [HEALTH_APPLICATIONS] = reported.applications_hash,
-                                      [HEALTH_LOCKS] = reported.locks_hash,
-                                      [HEALTH_REPLACE_AFTER] = reported.replace_voter_after_ms},
-                                     node_name_is_ambiguous(l->node, id)};
+        members[i] = (struct health_settings){id, node_member_name(l->node, id),
+                                              node_member_settings(l->node, id),
+                                              node_name_is_ambiguous(l->node, id)};
     }
-    for (enum health_setting i = 0; i < HEALTH_SETTINGS; i++) {
+    for (enum shared_setting i = 0; i < SHARED_SETTING_COUNT; i++) {
         text.size = 0;
         health_put_setting_mismatch(members, l->members->count, i, &text);
         (void)snprintf(l->out->setting_differences[i], sizeof l->out->setting_differences[i], "%s",
@@ -212,6 +203,30 @@ static void find_differing_settings(const struct scan_context *l)
     }
     buf_done(&text);
     buf_done(&all);
+}
+
+/* Adds a problem for each voter without a uri, if another voter has one. Learners do not count,
+ * because they never lead. */
+static void find_missing_uris(const struct scan_context *l)
+{
+    const struct node_member_health *all = l->members->members, *end = all + l->members->count;
+    raft_id with_uri = 0;
+
+    for (const struct node_member_health *m = all; m < end && !with_uri; m++) {
+        const char *uri = node_member_uri(l->node, m->id);
+
+        with_uri = m->role == RAFT_VOTER && uri && uri[0] ? m->id : 0;
+    }
+    for (const struct node_member_health *m = all; m < end && with_uri; m++) {
+        const char *uri = node_member_uri(l->node, m->id);
+
+        if (m->role == RAFT_VOTER && uri && !uri[0]) {
+            const struct problem_draft draft = scan_draft_for_member(l, PROBLEM_URI_MISSING, m->id);
+
+            problem_add(l->problems, &draft, "%s has no uri, although %s has one",
+                        node_label(l->node, m->id).text, node_label(l->node, with_uri).text);
+        }
+    }
 }
 
 /* Returns true if the dates in a member's hello show that its certificate needs no renewal yet. Its
@@ -263,4 +278,7 @@ void members_find_problems(const struct scan_context *l)
         }
     }
     find_differing_settings(l);
+    if (!l->problems->lacks_leader_report) {
+        find_missing_uris(l);
+    }
 }

@@ -65,7 +65,8 @@ struct scan_result {
     struct node_health members;
     uint32_t tolerance_lost_to_links; /* as in struct health_facts */
     bool has_recent_link_loss;        /* as in struct node_links */
-    char setting_differences[HEALTH_SETTINGS][PROBLEM_TEXT_SIZE / 2]; /* "" if all members agree */
+    char setting_differences[SHARED_SETTING_COUNT]
+                            [PROBLEM_TEXT_SIZE / 2]; /* "" if all members agree */
     uint64_t applications_down; /* a bit for each column of node_applications() that is down */
 };
 

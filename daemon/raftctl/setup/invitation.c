@@ -6,12 +6,16 @@
  *   the fields, then up to two zeros
  *   u32 checksum    CRC32C of the bytes before it, with the version as its initial value
  *
- * Later versions may change only the fields. */
+ * Later versions may change only the fields. But a reader refuses a later version, and also more
+ * fields. So only the first NUMBER_FIELDS settings have fields. The others are pairs of texts,
+ * "SECTION.KEY" and the value, which follow the DER of the node's certificate within its field.
+ * Each reader skips what it does not know there. */
 #include "raftctl/setup/invitation.h"
 
 #include <ctype.h>
 #include <inttypes.h>
 #include <openssl/err.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/base64.h"
@@ -21,6 +25,7 @@
 #include "base/text.h"
 #include "base/typed.h"
 #include "base/utf8.h"
+#include "config/shared.h"
 #include "raftctl/setup/pem.h"
 #include "raftctl/setup/secret.h"
 
@@ -31,7 +36,11 @@ enum {
     VERSION = 1,
     HEAD_DIGITS = 8, /* of base64: they contain the length */
     BYTES_MAX = 48000,
+    NUMBER_FIELDS = 3,
 };
+
+static_assert(SHARED_ELECTION_TIMEOUT == 0 && SHARED_HEARTBEAT == 1 && SHARED_STATE_MAX == 2,
+              "the order of the fields");
 
 bool invitation_is_plain_name(const char *name)
 {
@@ -76,6 +85,35 @@ void invitation_done(struct invitation *in)
     buf_done(&in->cert);
     buf_done(&in->ca);
     secret_done(&in->key);
+    for (enum shared_setting i = 0; i < SHARED_SETTING_COUNT; i++) {
+        buf_done(&in->settings[i]);
+    }
+}
+
+/* Returns the number that stands for a setting, or 0 if the setting is empty or not valid. */
+static uint64_t setting_number(const struct invitation *in, enum shared_setting setting)
+{
+    struct buf text = BUF_INIT;
+
+    buf_put(&text, in->settings[setting].data, in->settings[setting].size);
+    const uint64_t value = text.size && strlen(buf_str(&text)) == text.size
+                               ? config_parse_shared(setting, buf_str(&text))
+                               : 0;
+    buf_done(&text);
+    return value;
+}
+
+struct setting_name {
+    char text[64];
+};
+
+static struct setting_name setting_name(enum shared_setting setting)
+{
+    struct setting_name name;
+
+    (void)snprintf(name.text, sizeof name.text, "%s.%s", shared_settings[setting].section,
+                   shared_settings[setting].key);
+    return name;
 }
 
 /* ---- Validation ---- */
@@ -124,6 +162,13 @@ static int check_invitation(const struct invitation *in, struct ctl_error *e)
                         "or control characters, and an address is HOST:PORT",
                         field);
     }
+    for (enum shared_setting i = 0; i < SHARED_SETTING_COUNT; i++) {
+        if (in->settings[i].size && !setting_number(in, i)) {
+            return ctl_fail(e, -RD_EINVALID,
+                            "the value of %s in the invitation is not valid. " AGAIN,
+                            setting_name(i).text);
+        }
+    }
     if (!pem_node_is_usable(&node, e)) {
         return ctl_fail(e, e->code, "the certificate in the invitation cannot be used: %s. " AGAIN,
                         e->message);
@@ -144,14 +189,19 @@ static void put_text(struct buf *out, const char *text)
     put_length_prefixed(out, text, strlen(text));
 }
 
-static void put_der(struct buf *out, unsigned char *der, int size)
+static void put_der(struct buf *out, unsigned char *der, int size, const struct buf *trailer)
 {
     rd_assert(size > 0);
-    put_length_prefixed(out, der, (size_t)size);
+    buf_put_u16(out, (uint16_t)((size_t)size + (trailer ? trailer->size : 0)));
+    buf_put(out, der, (size_t)size);
+    if (trailer) {
+        buf_put(out, trailer->data, trailer->size);
+    }
     OPENSSL_clear_free(der, (size_t)size);
 }
 
-static void put_certificates(struct buf *out, const struct buf *text)
+/* Appends a list of certificates. `trailer` follows the first one, and may be NULL. */
+static void put_certificates(struct buf *out, const struct buf *text, const struct buf *trailer)
 {
     STACK_OF(X509) *all = pem_parse_certs(text);
 
@@ -159,7 +209,7 @@ static void put_certificates(struct buf *out, const struct buf *text)
     for (int i = 0; i < sk_X509_num(all); i++) {
         unsigned char *der = NULL;
         int size = i2d_X509(sk_X509_value(all, i), &der);
-        put_der(out, der, size);
+        put_der(out, der, size, i == 0 ? trailer : NULL);
     }
     pem_free_certificates(all);
 }
@@ -170,12 +220,14 @@ static void put_key(struct buf *out, const struct buf *text)
     unsigned char *der = NULL;
     int size = i2d_PrivateKey(key, &der);
 
-    put_der(out, der, size);
+    put_der(out, der, size, NULL);
     EVP_PKEY_free(key);
 }
 
 static void put_fields(const struct invitation *in, struct buf *out)
 {
+    struct buf named_settings = BUF_INIT;
+
     buf_put_u8(out, (uint8_t)in->kind);
     put_text(out, in->cluster);
     buf_put_u32(out, in->id);
@@ -186,11 +238,17 @@ static void put_fields(const struct invitation *in, struct buf *out)
         buf_put_u32(out, in->members[i].id);
         put_text(out, in->members[i].address);
     }
-    buf_put_u64(out, in->election_timeout_ms);
-    buf_put_u64(out, in->heartbeat_ms);
-    buf_put_u64(out, in->state_max_bytes);
-    put_certificates(out, &in->ca);
-    put_certificates(out, &in->cert);
+    for (enum shared_setting i = 0; i < SHARED_SETTING_COUNT; i++) {
+        if ((int)i < NUMBER_FIELDS) {
+            buf_put_u64(out, setting_number(in, i));
+        } else if (in->settings[i].size) {
+            put_text(&named_settings, setting_name(i).text);
+            put_length_prefixed(&named_settings, in->settings[i].data, in->settings[i].size);
+        }
+    }
+    put_certificates(out, &in->ca, NULL);
+    put_certificates(out, &in->cert, &named_settings);
+    buf_done(&named_settings);
     put_key(out, &in->key);
 }
 
@@ -424,18 +482,41 @@ static void decode_text_field(struct cursor *c, char *text, size_t text_size)
     }
 }
 
-static void decode_certificates(struct cursor *c, struct buf *out)
+/* Decodes a list of certificates. Returns the bytes that follow the first one within its field. */
+static struct cursor decode_certificates(struct cursor *c, struct buf *out)
 {
+    struct cursor trailer = cursor_over("", 0);
+
     for (uint32_t left = cursor_u16(c); left > 0 && !c->has_overrun; left--) {
         const long size = cursor_u16(c);
-        const uint8_t *der = cursor_bytes(c, (size_t)size);
+        const uint8_t *field = cursor_bytes(c, (size_t)size), *der = field;
         X509 *cert = c->has_overrun ? NULL : d2i_X509(NULL, &der, size);
         c->has_overrun = !cert || i2d_X509(cert, NULL) <= 0;
         if (!c->has_overrun) {
+            trailer = out->size ? trailer : cursor_over(der, (size_t)(field + size - der));
             pem_put_certificate(cert, out);
         }
         X509_free(cert);
     }
+    return trailer;
+}
+
+static bool decode_named_settings(struct cursor c, struct invitation *in)
+{
+    while (c.left && !c.has_overrun) {
+        char name[UINT8_MAX] = "";
+
+        decode_text_field(&c, name, sizeof name);
+        const size_t size = cursor_u16(&c);
+        const uint8_t *value = cursor_bytes(&c, size);
+        for (enum shared_setting i = 0; i < SHARED_SETTING_COUNT && !c.has_overrun; i++) {
+            if (strcmp(name, setting_name(i).text) == 0) {
+                in->settings[i].size = 0;
+                buf_put(&in->settings[i], value, size);
+            }
+        }
+    }
+    return !c.has_overrun;
 }
 
 static bool is_valid_key(EVP_PKEY *key)
@@ -478,14 +559,16 @@ static bool decode_fields(struct cursor *c, struct invitation *in)
         member->id = cursor_u32(c);
         decode_text_field(c, member->address, sizeof member->address);
     }
-    in->election_timeout_ms = cursor_u64(c);
-    in->heartbeat_ms = cursor_u64(c);
-    in->state_max_bytes = cursor_u64(c);
-    decode_certificates(c, &in->ca);
-    decode_certificates(c, &in->cert);
+    for (enum shared_setting i = 0; (int)i < NUMBER_FIELDS; i++) {
+        const uint64_t value = cursor_u64(c);
+
+        buf_put_str(&in->settings[i], value ? shared_value_text(i, value).text : "");
+    }
+    (void)decode_certificates(c, &in->ca);
+    const struct cursor named_settings = decode_certificates(c, &in->cert);
     decode_private_key(c, &in->key);
     ERR_clear_error();
-    return !c->has_overrun && c->left < 3;
+    return !c->has_overrun && c->left < 3 && decode_named_settings(named_settings, in);
 }
 
 static int verify_and_decode(const struct invitation_scanner *s, const struct buf *bytes,

@@ -8,6 +8,7 @@
 #include <stdint.h>
 
 #include "base/buf.h"
+#include "base/shared_settings.h"
 #include "base/units.h"
 #include "client/error.h"
 
@@ -37,8 +38,8 @@ struct invitation {
     struct buf cert, key, ca;         /* PEM: the contents of the three files */
     uint32_t members_count;           /* 0 only for an existing member */
     struct invitation_member members[INVITATION_MEMBERS_MAX]; /* the leader first */
-    /* Settings that have to be the same on all nodes. 0: the default. */
-    uint64_t election_timeout_ms, heartbeat_ms, state_max_bytes;
+    /* The values without quotes; empty for the default. Of a file, only the path is sent. */
+    struct buf settings[SHARED_SETTING_COUNT];
 };
 
 /* Returns true if this name of a node or a cluster can be written into raftd.conf without quotes,
@@ -59,7 +60,7 @@ int invitation_encode(const struct invitation *in, struct buf *line, struct ctl_
 /* Parses an invitation from its line of text, or from the answer of `invite --json`. Blanks, line
  * breaks and quotes are skipped.
  *
- * On success, the names are plain, the addresses are valid, and the certificate names this node,
+ * On success, the names are plain, the addresses and settings are valid, and the certificate names this node,
  * matches this key and is signed by a CA in `ca`. Returns 0, or -RD_EINVALID with an error that
  * says whether the text is empty, no invitation, cut, altered or of a later version, and what to
  * do. Call invitation_done() in both cases. */

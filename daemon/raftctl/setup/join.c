@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/typed.h"
 #include "client/output.h"
+#include "config/shared.h"
 #include "raftctl/cluster/endpoint.h"
 #include "raftctl/data/safe_file.h"
 #include "raftctl/setup/certificate.h"
@@ -278,41 +279,45 @@ static int check_invitation_is_open(struct join_command *j, bool needs_answer, s
 
 /* ---- Settings and files ---- */
 
-/* Plans the invitation's settings that have to be the same on all nodes, and warns if the operator
- * has set another value. */
+/* Plans a setting that has to be the same on all members. A value that the operator has set stays,
+ * with a warning if it differs. A file has secrets that the invitation lacks, so it is only named. */
+static void plan_shared_setting(const struct join_command *j, enum shared_setting setting,
+                                const char *value)
+{
+    const struct shared_setting_definition *row = &shared_settings[setting];
+    const bool is_number = row->kind == SHARED_DURATION || row->kind == SHARED_SIZE;
+    const struct setting own = plan_get_current(&j->files->plan, row->section, row->key,
+                                                is_number ? TYPED_WORD : TYPED_TEXT);
+
+    if (row->kind == SHARED_FILE) {
+        if (!own.value[0]) {
+            ctl_warn("join",
+                     "the cluster has [%s] %s, which an invitation does not contain. Copy %s from "
+                     "the inviting host, and name the copy in [%s] %s",
+                     row->section, row->key, value, row->section, row->key);
+        }
+        return;
+    }
+    plan_set_default(&j->files->plan, row->section, row->key, value);
+    if (own.is_given &&
+        config_parse_shared(setting, own.value) != config_parse_shared(setting, value)) {
+        ctl_warn("join", "[%s] %s stays %s, but the cluster has %s: make it the same on all nodes",
+                 row->section, row->key, own.value[0] ? own.value : "empty", value);
+    }
+}
+
 static void plan_shared_settings(const struct join_command *j)
 {
-    const struct {
-        const char *section, *key;
-        uint64_t value;
-        void (*write)(uint64_t value, char *text, size_t size);
-        int (*read)(const char *text, uint64_t *value);
-    } rows[] = {
-        {"raft", "heartbeat_interval", j->invitation->heartbeat_ms, units_duration_text,
-         units_parse_duration},
-        {"raft", "election_timeout", j->invitation->election_timeout_ms, units_duration_text,
-         units_parse_duration},
-        {"storage", "state_max_bytes", j->invitation->state_max_bytes, units_size_text,
-         units_parse_size},
-    };
+    struct buf value = BUF_INIT;
 
-    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        const struct setting own =
-            plan_get_current(&j->files->plan, rows[i].section, rows[i].key, TYPED_WORD);
-        uint64_t value = 0;
-        char text[32];
-
-        if (rows[i].value == 0) {
-            continue;
-        }
-        rows[i].write(rows[i].value, text, sizeof text);
-        plan_set_default(&j->files->plan, rows[i].section, rows[i].key, text);
-        if (rows[i].read(own.value, &value) == 0 && value != rows[i].value) {
-            ctl_note(j->ctl,
-                     "[%s] %s stays %s, but the cluster has %s: make it the same on all nodes",
-                     rows[i].section, rows[i].key, own.value, text);
+    for (enum shared_setting i = 0; i < SHARED_SETTING_COUNT; i++) {
+        value.size = 0;
+        buf_put(&value, j->invitation->settings[i].data, j->invitation->settings[i].size);
+        if (value.size) {
+            plan_shared_setting(j, i, buf_str(&value));
         }
     }
+    buf_done(&value);
 }
 
 /* Renames the host's old TLS files to keep them. ca.crt is moved last, because it shows that the

@@ -8,7 +8,7 @@
 #include "client/error.h"
 #include "config/config.h"
 
-enum { PLAN_CHANGES_MAX = 20, PLAN_VALUE_SIZE = 2048 };
+enum { PLAN_CHANGES_MAX = 24, PLAN_VALUE_SIZE = 2048 };
 
 struct settings_plan {
     const char *path; /* borrowed */

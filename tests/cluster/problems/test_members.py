@@ -225,3 +225,18 @@ def test_a_member_that_is_refused_has_that_cause(make_cluster):
         assert "Start raftd" not in problem["advice"]
     refused.stop()
     wait_until(lambda: "Start raftd" in await_problem(leader, "member_silent")["advice"], 20, "it is only silent")
+
+
+@pytest.mark.problem("uri_missing")
+def test_only_some_voters_have_a_uri(make_cluster):
+    cluster = make_cluster(2, options=CALM)
+    cluster[1].options["node.uri"] = "amqp://n1"
+    cluster.formed().leader().ok("add-server", cluster.add_node().address, "--learner")
+    for node in cluster:
+        problem = await_problem(node, "uri_missing", "n2", severity="warning")
+        assert problem["summary"] == "n2 has no uri, although n1 has one" and "uri in [node]" in problem["advice"]
+        assert not listed(node, "uri_missing", "n3") and node.ctl("health", "--tolerates", 0).code == 0
+    cluster[2].options["node.uri"] = "amqp://n2"
+    cluster[2].write_conf()
+    cluster[2].ok("reload")
+    await_end(cluster[1], "uri_missing")

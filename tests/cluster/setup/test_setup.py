@@ -50,6 +50,44 @@ def test_three_nodes_and_a_renewal(first):
     assert b"prepared by raftctl" in ssl.PEM_cert_to_DER_cert((second.tls / "node.crt").read_text())
 
 
+SHARED = "[cluster]\napplications = billing, mail\nlocks = db\nreplace_voter_after = 1h\n"
+
+
+def add_settings(node, text):
+    node.conf.write_text(node.conf.read_text() + text)
+    node.ok("reload")
+
+
+def test_join_writes_the_settings_that_have_to_be_equal(first):
+    add_settings(first, SHARED)
+    second = grow(first)
+    assert all(line in second.conf.read_text() for line in SHARED.splitlines())
+    assert not first.status()["health"]["differences"]
+
+    first.conf.write_text(first.conf.read_text() + "[api]\nusers = /etc/raftd/users\n")
+    third = host(first.cluster)
+    third.conf.write_text(third.conf.read_text() + "[cluster]\napplications = mail billing\nlocks = vip\n")
+    done = run(third, "join", line=invite(first, third))
+    assert done.returncode == 0 and "Copy /etc/raftd/users" in done.stderr and "users" not in third.conf.read_text()
+    assert "locks stays vip, but the cluster has db" in done.stderr and "applications stays" not in done.stderr
+
+
+@pytest.mark.upgrade
+@pytest.mark.parametrize("old_command", ["invite", "join"])
+def test_an_invitation_works_with_the_previous_release(first, old, old_command):
+    def raftctl(command):
+        return (old if command == old_command else first.build) / "daemon/raftctl/raftctl"
+
+    add_settings(first, SHARED)
+    node = host(first.cluster)
+    if old_command == "join":
+        node.build = old
+    line = subprocess.run([raftctl("invite"), "invite", node.name, node.address, "--config", first.conf],
+                          stdout=subprocess.PIPE, timeout=SECONDS, check=True).stdout
+    subprocess.run([raftctl("join"), "join", "--config", node.conf], input=line, timeout=SECONDS, check=True)
+    assert TIMING in becomes_voter(node).conf.read_text()
+
+
 def test_init_can_be_repeated(first):
     same = {"says": r"already \S+ \(node \d+\) of the cluster prod.*Nothing was changed.\n\n", "status": 0}
     unchanged(first, *init_words(first), **same)

@@ -250,16 +250,16 @@ static void a_member_that_could_not_return_is_named(void **state)
 
 static void a_setting_differs_only_between_members_that_tell_it(void **state)
 {
-    struct health_settings members[] = {{1, "a", {0}, false},   {2, "b", {500}, false},
-                                        {3, "c", {500}, false}, {4, "d", {500}, false},
-                                        {5, "e", {500}, false}, {6, NULL, {500}, false}};
+    struct health_settings members[] = {{1, "a", {{0}}, false},   {2, "b", {{500}}, false},
+                                        {3, "c", {{500}}, false}, {4, "d", {{500}}, false},
+                                        {5, "e", {{500}}, false}, {6, NULL, {{500}}, false}};
     struct buf text = BUF_INIT;
 
     (void)state;
-    health_put_setting_mismatch(members, 6, HEALTH_ELECTION_TIMEOUT, &text);
+    health_put_setting_mismatch(members, 6, SHARED_ELECTION_TIMEOUT, &text);
     assert_int_equal(text.size, 0);
-    members[5].values[HEALTH_ELECTION_TIMEOUT] = 2000;
-    health_put_setting_mismatch(members, 6, HEALTH_ELECTION_TIMEOUT, &text);
+    members[5].reported.values[SHARED_ELECTION_TIMEOUT] = 2000;
+    health_put_setting_mismatch(members, 6, SHARED_ELECTION_TIMEOUT, &text);
     assert_string_equal(buf_str(&text),
                         "raft.election_timeout has to be the same on all members, but "
                         "is 500ms on b, c, d and 1 more, and 2s on node 6");

@@ -21,9 +21,12 @@ static struct invitation sample = {.cluster = "prod 1",
                                    .name = "web2",
                                    .address = "10.0.0.2:7400",
                                    .members_count = 2,
-                                   .members = {{9, "web1.example:7400"}, {1, "[fd00::1]:7401"}},
-                                   .election_timeout_ms = 2000,
-                                   .state_max_bytes = UINT64_C(1) << 33};
+                                   .members = {{9, "web1.example:7400"}, {1, "[fd00::1]:7401"}}};
+static const char *const settings[SHARED_SETTING_COUNT] = {[SHARED_ELECTION_TIMEOUT] = "2s",
+                                                           [SHARED_STATE_MAX] = "8G",
+                                                           [SHARED_USERS] = "/etc/raftd/users",
+                                                           [SHARED_APPLICATIONS] = "billing, mail",
+                                                           [SHARED_REPLACE_AFTER] = "1m"};
 static struct buf line;
 static struct ctl_error error;
 
@@ -43,6 +46,9 @@ static int set_up(void **state)
     assert_int_equal(ca_create(sample.cluster, &sample.ca, &key, &error), 0);
     assert_int_equal(ca_from_pem(&sample.ca, "ca.crt", &key, "ca.key", &authority, &error), 0);
     assert_int_equal(issue(NULL, &sample.cert, &sample.key), 0);
+    for (enum shared_setting i = 0; i < SHARED_SETTING_COUNT; i++) {
+        buf_put_str(&sample.settings[i], settings[i] ? settings[i] : "");
+    }
     assert_int_equal(invitation_encode(&sample, &line, &error), 0);
     (void)buf_str(&line);
     secret_done(&key);
@@ -76,9 +82,9 @@ static void expect_sample(const void *text, size_t size)
     assert_string_equal(in.address, sample.address);
     assert_int_equal(in.members_count, 2);
     assert_memory_equal(in.members, sample.members, sizeof in.members);
-    assert_int_equal(in.election_timeout_ms, sample.election_timeout_ms);
-    assert_int_equal(in.heartbeat_ms, 0);
-    assert_int_equal(in.state_max_bytes, sample.state_max_bytes);
+    for (enum shared_setting i = 0; i < SHARED_SETTING_COUNT; i++) {
+        assert_string_equal(buf_str(&in.settings[i]), settings[i] ? settings[i] : "");
+    }
     expect_same(&in.cert, &sample.cert);
     expect_same(&in.key, &sample.key);
     expect_same(&in.ca, &sample.ca);
@@ -197,6 +203,9 @@ static void fields_are_checked_behind_the_checksum(void **state)
     expect_resealed(1, "prod 1", "prod 2", "raftd://prod%202/123456");
     expect_resealed(1, "10.0.0.2", "1\nid = 2", "address of the node");
     expect_resealed(1, "web1.exa", "web1 exa", "address of a member");
+    expect_resealed(1, "billing, mail", "b\n[tls]\nca=/x", "cluster.applications");
+    expect_resealed(1, "billing, mail", "billing\0 mail", "cluster.applications");
+    expect_resealed(1, "after\2", "after\3", "cannot be read");
     expect_resealed(1, "raftd node", "raftd nose", "signature");
 }
 
