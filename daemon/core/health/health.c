@@ -39,11 +39,16 @@ static const struct non_member_state {
     const char *state, *why;
     bool
         reason_begins_with_state; /* the node's reason begins with the state, as in "forming: ..." */
+    const char *advice;           /* NULL for that of the problem table */
 } outside[] = {
-    {"unconfigured", "this node is in no cluster yet", false},
-    {"forming", "a new cluster waits for its members", true},
-    {"joining", "this node waits for the membership", true},
-    {"removed", "this node is no longer a member", true},
+    {"unconfigured", "this node is in no cluster yet", false, NULL},
+    {"forming", "a new cluster waits for its members", true,
+     "Start raftd on all founding members, with the same member lines in raftd.conf, and let the "
+     "firewall pass their port. If the cluster has formed before, see man raftd-recovery."},
+    {"joining", "this node waits for the membership", true,
+     "Run raftctl status on a member, and check that the cluster has a leader. Let the firewall "
+     "pass the members' port in both directions."},
+    {"removed", "this node is no longer a member", true, NULL},
 };
 
 /* Returns the description of a node state that is outside any cluster, or NULL if a node in `state`
@@ -152,6 +157,9 @@ static size_t put_optional_clause(const char *text, struct buf *out)
 
 #define RESCUE_ADVICE "Restart no raftd yet: first follow the advice for the lost or damaged files."
 #define ELECTION_ADVICE "Wait a few seconds for the election."
+#define SILENT_WITHOUT_QUORUM_ADVICE                                                               \
+    "Start raftd on NAME, or repair the network. If too many voters are lost for good, see man "   \
+    "raftd-recovery."
 #define REFUSAL_ADVICE                                                                             \
     "raftd runs on NAME, but the connection is refused. Remove the cause that the refusal names."
 
@@ -204,7 +212,11 @@ static void add_headline_problem(const struct health_facts *f, enum problem_code
     buf_put_str(&text,
                 is_electing ? "the quorum is back, but there is no leader yet" : texts[code]);
     if (code == PROBLEM_NOT_MEMBER) {
+        const struct non_member_state *row = find_non_member_state(text_or_empty(f->state));
+
+        rd_assert(row);
         put_non_member_state(f, &text);
+        draft.advice = row->advice;
     } else if (code == PROBLEM_NO_QUORUM) {
         put_reachable_voters(f, &text);
         draft.advice = f->has_bad_files ? RESCUE_ADVICE : f->quorum_advice;
@@ -243,7 +255,8 @@ static void add_member_problem(struct problem_list *list, enum problem_code code
     problem_add(list, &draft, "%s%s%s", member_label(m).text, first, second);
 }
 
-static void add_silent_member_problem(const struct health_member *m, struct problem_list *list)
+static void add_silent_member_problem(const struct health_facts *f, const struct health_member *m,
+                                      struct problem_list *list)
 {
     const bool is_timed = m->silent_ms != HEALTH_UNKNOWN;
     const bool was_stalled =
@@ -259,7 +272,10 @@ static void add_silent_member_problem(const struct health_member *m, struct prob
         problem_add(list, &draft, "%s cannot take part: %s", member_label(m).text, m->refusal);
         return;
     }
-    draft.advice = m->silence_advice[0] ? m->silence_advice : NULL;
+    /* Any other advice changes the members, which needs a quorum. */
+    draft.advice = !has_quorum(f)         ? SILENT_WITHOUT_QUORUM_ADVICE
+                   : m->silence_advice[0] ? m->silence_advice
+                                          : NULL;
     problem_add(list, &draft, "%s %s%s%s", member_label(m).text,
                 is_timed ? "has not answered for " : "does not answer",
                 is_timed ? human_duration_text(m->silent_ms).text : "",
@@ -366,7 +382,7 @@ static void add_all_member_problems(const struct health_facts *f, struct problem
 {
     MEMBER_EACH (m, f) {
         if (!m->is_responsive) {
-            add_silent_member_problem(m, list);
+            add_silent_member_problem(f, m, list);
         }
     }
     if (disk_problem_code(f->disk_state) != PROBLEM_CODE_COUNT && !f->has_bad_files) {

@@ -231,6 +231,47 @@ static void a_node_that_is_in_no_cluster(void **state)
     }
 }
 
+static bool advises(struct situation *s, enum problem_code code, const char *words)
+{
+    struct problem_list problems = {0};
+
+    s->facts.members = s->members;
+    health_find_problems(&s->facts, &problems);
+    PROBLEM_EACH (p, &problems) {
+        if (p->code == code) {
+            return strstr(p->advice, words) != NULL;
+        }
+    }
+    fail_msg("%s is not listed", problem_table[code].code_name);
+    return false;
+}
+
+static void no_change_of_the_members_is_advised_without_a_quorum(void **state)
+{
+    struct situation s = well(3);
+
+    (void)state;
+    silence(&s, 2, 60000);
+    assert_true(advises(&s, PROBLEM_MEMBER_SILENT, "remove-server"));
+    silence(&s, 3, 60000);
+    assert_false(advises(&s, PROBLEM_MEMBER_SILENT, "remove-server"));
+    strcpy(s.members[1].silence_advice, "Run raftctl replace-server.");
+    assert_true(advises(&s, PROBLEM_MEMBER_SILENT, "man raftd-recovery"));
+}
+
+static void a_node_that_waits_for_its_cluster_is_not_advised_to_found_one(void **state)
+{
+    struct situation s = {.facts.state = "unconfigured"};
+
+    (void)state;
+    assert_true(advises(&s, PROBLEM_NOT_MEMBER, "raftctl init"));
+    s.facts.state = "joining";
+    assert_false(advises(&s, PROBLEM_NOT_MEMBER, "raftctl init"));
+    s.facts.state = "forming";
+    assert_false(advises(&s, PROBLEM_NOT_MEMBER, "raftctl init"));
+    assert_true(advises(&s, PROBLEM_NOT_MEMBER, "Start raftd on all founding members"));
+}
+
 static void a_member_that_could_not_return_is_named(void **state)
 {
     struct situation s = well(3);
@@ -295,6 +336,8 @@ int main(void)
         cmocka_unit_test(a_hand_over_is_no_fault),
         cmocka_unit_test(a_cluster_without_a_leader),
         cmocka_unit_test(a_node_that_is_in_no_cluster),
+        cmocka_unit_test(no_change_of_the_members_is_advised_without_a_quorum),
+        cmocka_unit_test(a_node_that_waits_for_its_cluster_is_not_advised_to_found_one),
         cmocka_unit_test(a_setting_differs_only_between_members_that_tell_it),
     };
 
