@@ -249,9 +249,8 @@ static const struct monitor_route routes[] = {
      "200 when the event loop answers.", OUTCOMES(PASSES), NULL},
     {"/readyz", run_readyz, "checkReady",
      "200 when this node is ready, otherwise 503, and the first line says why. A ready node is a "
-     "member, has heard from a leader recently, reaches it and keeps up with it, and its disk "
-     "works. A "
-     "majority of the voters has to be able to store a write.",
+     "member, has heard from a leader recently, reaches it, has caught up and keeps up with it, "
+     "and its disk works. A majority of the voters has to be able to store a write.",
      of_a_check,
      PARAMETERS({"verbose", HTTP_FLAG, .help = "The answer has one line for each check."})},
     {"/health/leader", run_health_leader, "checkLeader",

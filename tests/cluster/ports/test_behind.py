@@ -5,8 +5,9 @@ import os
 import pytest
 from api_port import is_cut
 from api_v1 import NDJSON, contestants, ok, send, waiting
+from delay import behind_delays
 from gateway import Client, Stream, b64, failure, watching
-from harness import Conversation, wait_until
+from harness import CALM, Conversation, wait_until
 from inject import Attached
 from key_watches import KeyWatch
 from needs import needs_strace
@@ -74,3 +75,20 @@ def test_a_follower_whose_disk_hangs(make_cluster):
         await_end(sick, "member_behind")
         await_end(leader, "disk_stalled")
         assert contestants(sick) == 1
+
+
+def test_a_restarted_member_is_ready_only_when_it_has_caught_up(make_cluster):
+    """Over a slow link, the member hears the leader some round trips before it has all entries."""
+    cluster = make_cluster(3, options=CALM)
+    delays = behind_delays(cluster, 0)
+    leader = cluster.formed().leader()
+    member = cluster.others(leader)[0]
+    cluster.settled()
+    member.kill()
+    for number in range(8):
+        leader.ok("put", f"k{number}", "-", stdin=bytes(500_000))
+    goal = leader.status()["commit_index"]
+    delays[member.id].delay_s = 0.2
+    member.start()
+    wait_until(lambda: member.get("/readyz").status == 200, 60, "the member is ready", poll_s=0.01)
+    assert member.status()["applied_index"] >= goal

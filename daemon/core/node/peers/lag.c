@@ -19,6 +19,10 @@ void lag_record_leader_position(struct node *n, const struct raft_msg *m)
     if (m->from != view.leader || m->term != view.term) {
         return;
     }
+    if (m->term != l->term || n->now >= l->leader_heard_at + n->config.raft.election_timeout_ms) {
+        l->catch_up_index = max_u64(m->commit, m->hint);
+    }
+    l->leader_heard_at = n->now;
     if (m->term != l->term) { /* the last entries of the earlier leader may be lost */
         l->term = m->term;
         l->latest_position = (struct lag_position){m->commit, m->hint};
@@ -69,6 +73,11 @@ bool node_is_cut_off(const struct node *n, mono_ms now)
     return since && self_known_leader(n, now) &&
            core_view(n).leader_contact >=
                since + raft_lag_limit(n->config.raft.election_timeout_ms);
+}
+
+bool node_is_catching_up(const struct node *n)
+{
+    return state_applied_index(n->state) < n->lag.catch_up_index;
 }
 
 bool node_is_behind(const struct node *n, mono_ms now)

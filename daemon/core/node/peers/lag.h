@@ -24,6 +24,8 @@ struct lag {
     struct lag_position awaited_position; /* `latest_position` at the time `awaited_since` */
     mono_ms awaited_since;
     bool is_behind;
+    raft_index catch_up_index; /* the leader's last entry when the present contact began */
+    mono_ms leader_heard_at;
     /* since when this node hears a leader without having a link to it; otherwise 0 */
     mono_ms unlinked_since;
 };

@@ -99,6 +99,36 @@ static void heartbeats_alone_show_the_lag(void **state)
     assert_int_equal(state_applied_index(state_at(g, 3)), state_applied_index(state_at(g, 1)));
 }
 
+/* Node 3 has missed entries, and now hears the leader without getting them. */
+static void assert_catches_up(struct rig *g)
+{
+    run_until(g, rig_public(g, 3).leader);
+    assert_true(node_is_catching_up(g->nodes[3]));
+    rig_run(g, SLACK_MS);
+    assert_true(node_is_catching_up(g->nodes[3]) && !is_behind(g));
+    g->drop = NULL;
+    run_until(g, !node_is_catching_up(g->nodes[3]));
+    assert_int_equal(state_applied_index(state_at(g, 3)), state_applied_index(state_at(g, 1)));
+}
+
+static void a_node_catches_up_after_a_start_or_a_silence(void **state)
+{
+    struct rig *g = cluster(state, 3, 3);
+
+    starve(g);
+    write_some(g, 3);
+    assert_false(node_is_catching_up(g->nodes[3])); /* a short lag under load does not count */
+    rig_restart(g, 3);
+    assert_catches_up(g);
+
+    starve(g);
+    rig_cut(g, 3, true);
+    write_some(g, 3);
+    run_until(g, !rig_public(g, 3).leader);
+    rig_cut(g, 3, false);
+    assert_catches_up(g);
+}
+
 static void a_node_that_waits_for_a_snapshot_is_behind(void **state)
 {
     struct rig *g = cluster(state, 3, 3);
@@ -209,6 +239,7 @@ int main(void)
         rig_test(a_node_that_misses_nothing_is_not_behind),
         rig_test(short_stalls_do_not_add_up),
         rig_test(heartbeats_alone_show_the_lag),
+        rig_test(a_node_catches_up_after_a_start_or_a_silence),
         rig_test(a_node_that_waits_for_a_snapshot_is_behind),
         rig_test(a_node_that_catches_up_too_slowly_stays_behind),
         rig_test(a_node_that_applies_slowly_is_behind),
