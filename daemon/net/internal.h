@@ -27,7 +27,7 @@
 enum {
     NET_HELLO_MS = 3000,   /* for the peer's hello */
     NET_TRIAL_MS = 5000,   /* for a member to dial back */
-    NET_RESOLVE_MS = 3000, /* how long an attempt waits for a lookup */
+    NET_RESOLVE_MS = 3000, /* how long an attempt waits for a lookup; a probe may wait longer */
     NET_RECALL_MS = 500,   /* the same wait if the peer has been reached before */
     NET_RECHECK_MS = 1000, /* between the lookups of a link that is up, while they fail */
     NET_PROBE_MS = 1000,   /* for this long a probe dials again, because the node may be starting */
@@ -86,6 +86,7 @@ struct link {
     raft_id
         probed_known_id; /* a probe has met this member. It is the result if no other node is found */
     mono_ms opened_at;   /* when a probe or a trial began */
+    uint32_t lookup_timeout_ms; /* how long an attempt waits for a lookup, without a last address */
     struct trial_spec trial;
     bool was_dialled_back;                 /* a trial: the member has dialled back */
     struct link *ask_trial, *answer_trial; /* the last trials with this member, or NULL */

@@ -67,6 +67,7 @@ static void link_report_failed(struct link *l, int code, const char *sentence)
     l->must_report_failure = true;
     l->failed_code = code;
     l->failed_signs = l->dial.failure_signs;
+    l->failed_signs.is_resolving = l->dns_request != NULL;
     (void)snprintf(l->failure_text, sizeof l->failure_text, "%s", sentence);
     event_active(&l->net->report_event, EV_TIMEOUT, 0);
 }
@@ -636,7 +637,7 @@ void link_dial(struct link *l)
     link_begin_attempt(l);
     link_resolve(l);
     if (l->dns_request) { /* NULL: it was answered, and the state has changed */
-        link_set_timer(l, !recall_has_last_address(l) ? NET_RESOLVE_MS
+        link_set_timer(l, !recall_has_last_address(l) ? l->lookup_timeout_ms
                           : l->is_fast_redial         ? 0
                                                       : NET_RECALL_MS);
     }
@@ -727,6 +728,7 @@ struct link *link_new(struct net *n, const struct node_link_target *target)
     memcpy(l->address, target->address, sizeof l->address);
     l->name_valid = units_parse_host_port(l->address, &l->name) == 0;
     l->backoff_ms = NET_BACKOFF_MIN_MS;
+    l->lookup_timeout_ms = NET_RESOLVE_MS;
     l->logged_down = true; /* so that "link up" is logged */
     link_set_state(l, LINK_WAITING);
     rd_assert(!event_assign(&l->timer, n->base, -1, 0, link_on_timer, l));

@@ -123,14 +123,14 @@ void net_set_hello(struct net *n, const struct peer_hello *hello);
 void net_set_targets(struct net *n, const struct node_link_target *targets, uint32_t count);
 
 /* A probe dials an address only to learn which node runs there. It calls nothing of net_ops but
- * `get_own_hello`. Close it before net_close(). */
+ * `get_own_hello`. The lookup of its name may take all of `timeout_ms`. Close it before net_close(). */
 struct net_probe_outcome {
     raft_id id;      /* 0: not known */
     int code;        /* as for net_ops.failed; 0: the probe has not failed */
     const char *why; /* borrowed from the probe */
     struct peer_dial_failure failure_signs;
 };
-struct link *net_probe_open(struct net *n, const char *address);
+struct link *net_probe_open(struct net *n, const char *address, uint32_t timeout_ms);
 struct net_probe_outcome net_probe_result(const struct link *probe);
 void net_probe_close(struct link *probe);
 

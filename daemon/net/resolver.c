@@ -46,7 +46,7 @@ struct resolver {
 };
 
 /* Makes this thread ask the next name server after 1 s of silence, with the same total time.
- * glibc's default of 5 s is longer than raftd dials a new member. */
+ * glibc's default of 5 s is longer than an attempt waits for a lookup. */
 static void shorten_dns_server_timeout(void)
 {
     _res.retrans = _res.retry = 0; /* glibc may hand this thread the state of an earlier one */

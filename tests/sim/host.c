@@ -98,7 +98,7 @@ static void configure(struct sim *s, struct sim_host *h, struct node_config *con
     if (sim_chance(s, s->knobs.keep_apart)) {
         config->log_keep_entries = config->log_keep_bytes = UINT32_MAX;
     }
-    if (sim_chance(s, s->knobs.shorter)) {
+    if (sim_chance(s, s->knobs.shorter) && !h->has_corrected_timeout) {
         config->raft.election_timeout_ms = (uint32_t)sim_range(
             s, 3 * (uint64_t)config->raft.heartbeat_ms, s->knobs.timeout_ms + 1);
     }

@@ -400,6 +400,12 @@ static bool want_final(struct sim *s, const struct sim_host *by, struct peer_cha
         }
         return false;
     }
+    if (h->timeout_ms < s->knobs.timeout_ms) { /* the leader would refuse it */
+        h->has_corrected_timeout = true;
+        h->restart_in = 1000;
+        host_crash(s, h, "the operator corrects its election timeout");
+        return false;
+    }
     *want = (struct peer_change){.kind = PEER_CHANGE_ADD, .id = spare};
     address_of(s, want, spare);
     return true;

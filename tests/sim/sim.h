@@ -196,6 +196,7 @@ struct sim_host {
     struct sim_scan scan;
     uint32_t timeout_ms; /* T of its process */
     bool founder_listed;
+    bool has_corrected_timeout; /* it no longer starts with a shorter election timeout */
     bool bootstraps;
     struct sim_stop stop;
     bool retiring;

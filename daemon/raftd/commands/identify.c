@@ -57,7 +57,7 @@ static void run_identify(void *server, struct admin_call *call, struct admin_req
         commands_reply_error(s, slot, -RD_ENOT_READY,
                              "this node asks 32 addresses for their ids, the limit: try again");
     } else {
-        slot->identify_probe = net_probe_open(s->net, r->address);
+        slot->identify_probe = net_probe_open(s->net, r->address, r->timeout_ms);
         s->identify_probe_count++;
     }
 }

@@ -270,20 +270,24 @@ def test_a_new_leader_promotes(make_cluster, force):
 
 
 def test_new_voters_with_a_shorter_election_timeout(make_cluster):
-    """A single node has a claim of 4 s. Two voters with an election timeout of 0.5 s join. The
-    claim has to stay valid."""
+    """A single node has a claim of 4 s. It refuses a node with an election timeout of 0.5 s. If two voters get that
+    timeout after they have joined, the claim has to stay valid."""
     cluster = make_cluster(1, founding=False)
     first = cluster.bootstrapped({"raft.election_timeout": "5s"})
     others = [cluster.add_node(), cluster.add_node()]
+    refused = first.ctl("add-server", others[0].address, "--learner")
+    assert refused.code == 1 and 'Write "election_timeout = 5s" in [raft]' in refused.message
     for node in others:
-        node.options["raft.election_timeout"] = f"{1000 * ELECTION_TIMEOUT_S:.0f}ms"
-        node.stop()
-        node.start()
+        node.options["raft.election_timeout"] = "5s"
+        node.restart()
+        first.ok("add-server", node.id, node.address, "--learner")
     asked = Stopwatch()
     claim_s = first.ok("is-leader")["lease_remaining_ms"] / 1000
     assert claim_s > 3
     for node in others:
-        assert first.ok("add-server", node.id, node.address)["role"] == "voter"
+        node.options["raft.election_timeout"] = f"{1000 * ELECTION_TIMEOUT_S:.0f}ms"
+        node.restart()
+        assert first.ok("promote", node.id)["role"] == "voter"
     first.pause()
     wait_until(lambda: any(n.ctl("is-leader").code == 0 for n in others), 20, "another node claims to lead")
     assert asked.has_passed(claim_s), "the claim of the first node was still valid"

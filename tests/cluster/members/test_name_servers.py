@@ -180,7 +180,7 @@ def test_members_find_each_other_if_glibc_does(make_cluster, case):
 
 @needs_program("ip")
 def test_a_server_is_added_while_the_first_name_server_is_silent(make_cluster):
-    """By default, glibc waits 5 s for that server, which is longer than raftd dials a new member."""
+    """By default, glibc waits 5 s for that server, which is longer than an attempt to dial waits."""
     with named(make_cluster, [SILENT, Server(RIGHT)], timeout_s=0) as cluster:
         new = cluster.add_node(start=False)
         new.wrapper = cluster[1].wrapper
@@ -189,6 +189,18 @@ def test_a_server_is_added_while_the_first_name_server_is_silent(make_cluster):
         assert leader.ok("add-server", "n4.members.test:7404", timeout="60s")["role"] == "voter"
         for _ in range(4):  # a later lookup may run on the stack of an earlier one
             assert "refused" in leader.ctl("add-server", "n4.members.test:7405", timeout="60s").message
+
+
+@pytest.mark.slow
+@needs_program("ip")
+def test_a_server_is_added_while_the_name_server_drops_aaaa_queries(make_cluster):
+    """Each lookup takes a little longer than an attempt to dial waits for it."""
+    with named(make_cluster, [Server(RIGHT, drops=(AAAA,))], timeout_s=0) as cluster:
+        new = cluster.add_node(start=False)
+        new.wrapper = cluster[1].wrapper
+        new.options |= {"node.listen": f"{RIGHT}:7404", "node.advertise": "n4.members.test:7404"}
+        leader = cluster.start().leader(among=cluster.others(new), seconds=30)
+        assert leader.ok("add-server", "n4.members.test:7404", timeout="60s")["role"] == "voter"
 
 
 @pytest.mark.smoke

@@ -217,7 +217,7 @@ static void a_slow_member_gets_a_second_dial(void **state)
 
 static struct net_probe_outcome probe_name(struct stage *s, bool is_started)
 {
-    struct link *probe = net_probe_open(s->m->net, address);
+    struct link *probe = net_probe_open(s->m->net, address, 0);
     const int fd = is_started ? stage_accept(s) : -1;
 
     if (is_started) {

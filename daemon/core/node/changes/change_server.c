@@ -8,13 +8,13 @@
 #include <string.h>
 
 #include "base/units.h"
+#include "core/node/changes/newcomer.h"
 #include "core/node/internal.h"
 
 enum {
     TASKS_MAX = 128, /* the most changes that this leader works on */
     /* how long a new server that refuses connections is redialed */
     DIAL_RETRY_MS = 1000,
-    DIAL_MAX_MS = 3500, /* for this long, a new server that does not answer is dialled */
     ALIVE_TIMEOUTS = 3, /* election timeouts for which a request keeps a task alive */
     PENDING_MS = 3000,  /* for this long, a change waits for another one to be committed */
 };
@@ -199,44 +199,18 @@ static bool done_when_committed(struct node *n, struct change_task *t, raft_inde
 
 /* ---- Adding a server that is not a member yet ---- */
 
-static bool refuse_old_data(struct node *n, struct change_task *t, const char *why)
-{
-    return task_refuse(n, t, -RD_ENOT_EMPTY,
-                       "node %" PRIu32
-                       " at %s has the data of a removed member (%s): stop it, empty its "
-                       "data directory (raftctl reset), start it",
-                       t->change.id, t->change.address, why);
-}
-
 static bool add_connected_server(struct node *n, struct change_task *t,
                                  const struct peer_hello *hello)
 {
-    const struct raft_tombstone *gone =
-        membership_find_tombstone(raft_membership(n->raft), hello->id, &hello->store);
-    char why[PEER_WHY_SIZE];
     struct raft_change c = {.kind = RAFT_CHANGE_ADD,
                             .id = t->change.id,
                             .auto_promote = !t->change.learner,
                             .store_id = hello->store};
-    const struct raft_view view = core_view(n);
 
-    if (gone) { /* its link may still be up, because it is being informed */
-        (void)snprintf(why, sizeof why, "it was removed at index %" PRIu64, gone->removal_index);
-        return refuse_old_data(n, t, why);
-    }
-    if (uuid_is_set(&hello->cluster) && !uuid_equal(&hello->cluster, &view.cluster)) {
-        return task_refuse(n, t, -RD_EWRONG_CLUSTER, "node %" PRIu32 " at %s is in another cluster",
-                           t->change.id, t->change.address);
-    }
-    if (!hello->empty && !uuid_is_set(&hello->cluster)) {
-        return task_refuse(
-            n, t, -RD_ENOT_EMPTY,
-            "node %" PRIu32
-            " at %s has data: stop it, empty its data directory (raftctl reset), start it",
-            t->change.id, t->change.address);
-    }
+    /* The new member dials this leader, and then the others. Allow for lookups as slow as ours. */
+    t->links_due_at = n->now + 3 * (n->now - t->dial_since);
     memcpy(c.address, t->change.address, sizeof c.address);
-    return propose_change(n, t, &c);
+    return newcomer_check_hello(n, t, hello) && propose_change(n, t, &c);
 }
 
 static bool refuse_taken_address(struct node *n, struct change_task *t,
@@ -277,13 +251,7 @@ static bool dial_new_server(struct node *n, struct change_task *t)
     if (peer && !dead && peer->is_link_up && strcmp(peer->link_address, t->change.address) == 0) {
         return add_connected_server(n, t, &peer->hello);
     }
-    if (n->now >= t->dial_since + DIAL_MAX_MS) {
-        return task_refuse(n, t, -RD_EUNREACHABLE,
-                           "node %" PRIu32 " does not answer at %s within %d ms", t->change.id,
-                           t->change.address, DIAL_MAX_MS);
-    }
-    task_retry(t, t->dial_since + DIAL_MAX_MS);
-    return task_send_progress(n, t, PEER_CHANGE_DIALLING, 0, 0);
+    return newcomer_await_link(n, t);
 }
 
 /* Maps a peer's refusal code to the code for the client, keeping only codes that can be true. */
@@ -306,8 +274,10 @@ void change_server_unreachable(struct node *n, raft_id peer, int code, const cha
         if (t->state != NODE_TASK_DIALLING || t->change.id != peer || may_start) {
             continue;
         }
-        if (code == -RD_EREMOVED) {
-            (void)refuse_old_data(n, t, why);
+        if (code == -RD_EUNREACHABLE && signs.is_resolving) {
+            t->has_slow_lookup = true;
+        } else if (code == -RD_EREMOVED) {
+            (void)newcomer_refuse_old_data(n, t, why);
         } else {
             t->lacks_tls = signs.lacks_tls;
             (void)task_refuse(n, t, code, "node %" PRIu32 " cannot be added: %s", peer, why);
@@ -341,7 +311,7 @@ static bool report_catch_up(struct node *n, struct change_task *t, raft_id id)
     if (view.change_pending) {
         return task_send_progress(n, t, PEER_CHANGE_COMMITTING, 0, 0);
     }
-    if (lacks_link(n, id, text)) {
+    if (n->now >= t->links_due_at && lacks_link(n, id, text)) {
         return task_refuse(n, t, -RD_ENOT_CAUGHT_UP, "%s was added; %s",
                            node_short_label(n, id).text, text);
     }

@@ -31,7 +31,9 @@ struct change_task {
     mono_ms alive_until; /* the task stops unless the origin repeats its request before this time */
     mono_ms retry_at; /* when to run the task again; UINT64_MAX while it waits for its handover */
     mono_ms dial_since;
-    bool lacks_tls; /* passed on in its refusal */
+    bool has_slow_lookup; /* a dial has failed while the lookup of the name continued */
+    mono_ms links_due_at; /* before this time, a missing link of the new member is no fault */
+    bool lacks_tls;       /* passed on in its refusal */
     /* the member to change is the leader: it hands over, and its successor makes the change */
     bool needs_handover;
     struct peer_change_reply reply; /* the last answer */
