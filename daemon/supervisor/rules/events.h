@@ -10,6 +10,7 @@
 enum {
     SUPERVISOR_TEXT_SIZE = 4200, /* holds the longest message of raftd */
     SUPERVISOR_EFFECTS_MAX = 12,
+    UNIT_STOP_MS_MAX = 15 * 60 * 1000, /* the longest default grace of a planned stop */
 };
 
 #define PUBLIC_WHY_CHECK "the check does not pass"
