@@ -184,6 +184,15 @@ def test_only_a_named_member_is_removed_while_it_answers(plan):
     assert not objections(plan(), host, remove=["web2"]) and not objections(plan(), host, names=["other", "web2"])
 
 
+@pytest.mark.parametrize(("after", "commands"), [("", ["promote", "demote"]), ("1m", [])])
+def test_the_role_undoes_no_swap(plan, after, commands):
+    members = [{"id": 3, "name": "web3", "role": "learner"}, {"id": 4, "name": "web4", "role": "voter"}]
+    plans = {f"web{n}": plan(is_learner=n == 4, settings={"cluster": {"replace_voter_after": after}}) for n in (3, 4)}
+    hosts = {f"web{n}": {"status": {"leader": {}, "term": 1, "node": {"id": n}, "members": members}} for n in (3, 4)}
+    changes = FILTERS["member_changes"](plans, hosts, {"names": [*plans], "away": [], "remove": []})
+    assert [each["command"] for each in changes] == commands
+
+
 def test_each_host_takes_the_file_that_fits(plan, tmp_path):
     names = ["raftd_0.9.0_amd64.deb", "raftd-dbgsym_0.9.0_amd64.deb", "raftd-0.9.0-1.x86_64.rpm",
              "raftd-0.9.0-1.aarch64.rpm", "raftd-0.9.0-linux-arm64.tar.gz", "raftd-cluster-0.9.0.tar.gz"]
@@ -268,6 +277,18 @@ def fake(directory, program, script):
 
 def fake_raftctl(directory, script):
     fake(directory, "raftctl", script)
+
+
+@pytest.mark.heavy
+def test_the_checks_of_a_package_need_no_option_that_ansible_removes(plan, tmp_path):
+    task = task_of("install.yml", "Ask its programs whether they accept the configuration")
+    checks = task["raftd.cluster.validate"]["checks"]
+    assert "convert_data" not in checks
+    shutil.copytree(ROLE / "templates", tmp_path / "templates")
+    own = plan(applications={"a": {"command": "x", "args": ["\N{SNOWMAN}\N{ROCKET}"]}})
+    done = play(tmp_path, [{"assert": {"that": "found == raftd_plan | raftd.cluster.application_checks"}}],
+                {"found": checks, "raftd_plan": own, "raftd_host": {**HOST, "is_prepared": False}})
+    assert done.returncode == 0, done.stdout
 
 
 def test_secrets_are_kept_out_of_temporary_and_public_files():

@@ -455,14 +455,16 @@ def unlisted(hosts: Mapping[str, Json], group: Json) -> list[Json]:
 
 def member_changes(plans: Mapping[str, Json], hosts: Mapping[str, Json], group: Json) -> list[Json]:
     """Returns the commands of raftctl that change the membership as the inventory asks, in a safe order: the cluster
-    gains voters before it loses any. It loses none while a host is away, because that host may be the replacement."""
+    gains voters before it loses any. It loses none while a host is away, because that host may be the replacement.
+    With replace_voter_after, raftd owns the roles, so raftd_learner matters only when a host joins."""
+    sets_roles = not any(dict(own["settings"]["cluster"]).get("replace_voter_after") for own in plans.values())
     changes = [{"command": "remove-server", "id": each["id"], "name": each["name"]}
                for each in unlisted(hosts, group) if each["is_named"]]
     for name, host in hosts.items():
         status = host["status"] or {"members": []}
         for own in (each for each in status["members"] if each["id"] == status["node"]["id"]):
             is_voting = own["role"] == "voter" or bool(own.get("auto_promote"))
-            if plans[name]["is_learner"] is is_voting:
+            if sets_roles and plans[name]["is_learner"] is is_voting:
                 changes.append({"command": "demote" if is_voting else "promote", "id": own["id"], "name": own["name"]})
     return [{**each, "is_deferred": command != "promote" and bool(group["away"])}
             for command in ("promote", "demote", "remove-server") for each in changes if each["command"] == command]

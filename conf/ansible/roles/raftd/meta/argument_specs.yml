@@ -22,6 +22,7 @@ argument_specs:
         type: bool
         description:
           - C(true) makes this host a learner, which has all data but no vote. C(false) makes it a voter.
+          - With the setting C(replace_voter_after), raftd changes the roles, and this variable applies only when the host joins.
           - Without this variable, a new host becomes a voter, and a member stays what it is, also if its host is rebuilt.
       raftd_package:
         type: raw

@@ -19,7 +19,7 @@
       raftd.cluster.validate:
         package: /var/cache/raftd.{{ raftd_file.kind }}
         kind: "{{ raftd_file.kind }}"
-        checks: "{{ lookup('ansible.builtin.template', 'checks.json.j2', convert_data=false) | from_json }}"
+        checks: "{{ lookup('ansible.builtin.template', 'checks.json.j2') | b64decode | from_json }}"
       when: raftd_offer is changed and raftd_host.installed is string
       any_errors_fatal: true
 
