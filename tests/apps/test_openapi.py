@@ -333,6 +333,15 @@ def a_node_that_has_just_started(http, cluster):
     assert http.ask("getStatus")["health"]["starting"]
 
 
+def a_swap(http, cluster):
+    leader = cluster.formed().leader()
+    voter = cluster.others(leader)[0]
+    leader.ok("add-server", cluster.add_node().address, "--learner", timeout="30s")
+    voter.kill()
+    http.address = leader.http
+    wait_until(lambda: any("replaced_by" in each for each in http.ask("getStatus")["members"]), 60, "the spare votes")
+
+
 def a_sidecar_on_another_host(http, make_cluster):
     if not can_make_namespaces():
         return
@@ -396,5 +405,6 @@ def test_answers_have_what_the_documents_say(make_cluster, users, tmp_path):
     a_link_that_has_just_gone_down(http, make_cluster(3, options=CALM))
     a_node_that_has_just_started(http, make_cluster(2, options=CALM))
     an_application_that_has_failed(http, make_cluster(3, options=CALM))
+    a_swap(http, make_cluster(3, options={**CALM, "cluster.replace_voter_after": "1s"}))
     a_sidecar_on_another_host(http, make_cluster)
     assert (api.unseen(), http.unseen()) == (set(), set())

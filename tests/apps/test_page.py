@@ -157,6 +157,16 @@ def test_a_failed_job_is_named_with_its_host(browser, single):
         browser.shows("#problems", "^$")
 
 
+def test_a_swap(browser, make_cluster):
+    cluster = make_cluster(3, options={**CALM, "cluster.replace_voter_after": "1s"}).formed()
+    leader = cluster.leader()
+    voter = cluster.others(leader)[0]
+    leader.ok("add-server", cluster.add_node().address, "--learner", timeout="30s")
+    voter.kill()
+    with browser.visit(f"http://{leader.http}/"):
+        browser.shows("#swaps", rf"^n4 took the vote of n{voter.id} \d.* ago\.$")
+
+
 def test_the_hosts_of_a_service(browser, trio):
     with browser.visit(f"http://{trio[1].http}/"):
         browser.shows("#verdict", "Healthy")

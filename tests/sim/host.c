@@ -392,6 +392,7 @@ static void end_turn(struct sim *s, struct sim_host *h, bool was_persisted)
     if (unable.membership && unable.membership != raft_membership(node_raft(h->node))->index) {
         swaps_check_turn(s, h, &h->force);
     }
+    swaps_note_turn(s, h);
     states_note_installed(s, h);
     check_turn(s, h);
     applications_note_turn(s, h);

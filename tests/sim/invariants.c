@@ -98,9 +98,10 @@ const char *const sim_invariants[SIM_INVARIANTS + 1] = {
            "see, each running member lists a critical problem that names the service, or that says "
            "that the member has no usable leader. No critical problem outlasts its cause by 15 s, "
            "and a planned step raises none.",
-    [39] =
-        "A leader swaps a voter for a learner only on request, or if `replace_voter_after` is set "
-        "and that voter has not answered it for that long. Each swap ends with a promotion.",
+    [39] = "A leader changes roles without a request only if `replace_voter_after` is set, and the "
+           "change raises the tolerated failures. It waits for that time, and keeps its own role. "
+           "Each swap ends with a promotion. Under a lasting fault, the roles come to rest, and no "
+           "allowed change is left undone.",
     [40] = "A leader lets stopping voters go only if a quorum remains without all that any leader "
            "has let go, or if the programs under `exec` have stopped. If their hosts shut down, "
            "the holders of locks on the members that answer have stopped, too.",

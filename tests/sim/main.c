@@ -208,16 +208,17 @@ static void report(const struct shared *sh, const struct options *o, time_t star
         last ? "done: " : "", sh->done, o->to - o->from + 1, (long long)(time(NULL) - started),
         t.turns, t.messages, t.crashes, t.elections, t.entries, t.ops_done, t.reads_done, t.changes,
         t.handovers, t.claims, t.releases, t.shortened, t.wipes, t.trims, t.snapshots, t.restored);
-    (void)printf("%" PRIu64 " leases, %" PRIu64 " expiries, %" PRIu64 " keepalives, %" PRIu64
-                 " events, %" PRIu64 " cancellations, %" PRIu64 " loaded histories, %" PRIu64
-                 " passed gaps (%" PRIu64 " of ranges), %" PRIu64 " wins, %" PRIu64
-                 " moves, %" PRIu64 " evictions, %" PRIu64 " recoveries, %" PRIu64
-                 " memberships of 9 voters, %" PRIu64 " starts of copies, %" PRIu64
-                 " planned stops, %" PRIu64 " stops of a quorum, %" PRIu64 " swaps (%" PRIu64
-                 " with a leader that dies)",
-                 t.leases, t.expiries, t.keepalives, t.watched, t.cancellations, t.histories,
-                 t.gaps, t.range_gaps, t.wins, t.moves, t.evictions, t.recoveries, t.largest,
-                 t.copies, t.stops, t.quorum_stops, t.swaps, t.swaps_cut);
+    (void)printf(
+        "%" PRIu64 " leases, %" PRIu64 " expiries, %" PRIu64 " keepalives, %" PRIu64
+        " events, %" PRIu64 " cancellations, %" PRIu64 " loaded histories, %" PRIu64
+        " passed gaps (%" PRIu64 " of ranges), %" PRIu64 " wins, %" PRIu64 " moves, %" PRIu64
+        " evictions, %" PRIu64 " recoveries, %" PRIu64 " memberships of 9 voters, %" PRIu64
+        " starts of copies, %" PRIu64 " planned stops, %" PRIu64 " stops of a quorum, %" PRIu64
+        " swaps (%" PRIu64 " with a leader that dies), %" PRIu64 " promotions and %" PRIu64
+        " demotions unasked",
+        t.leases, t.expiries, t.keepalives, t.watched, t.cancellations, t.histories, t.gaps,
+        t.range_gaps, t.wins, t.moves, t.evictions, t.recoveries, t.largest, t.copies, t.stops,
+        t.quorum_stops, t.swaps, t.swaps_cut, t.promotions, t.demotions);
     report_truth(&t);
     (void)fflush(stdout);
 }

@@ -62,6 +62,7 @@ void outcome_committed(struct sim *s, const struct sim_host *h, const struct sim
     if (swaps_between(before, after).voter) { /* swaps.c has checked it */
         return;
     }
+    step.by_itself |= s->has_swaps && swaps_may_be_unasked(before, after); /* also checked there */
     for (uint32_t i = 0; i < s->changes_count; i++) {
         if (explains(&s->changes[i], &step)) {
             only = &s->changes[i];

@@ -549,6 +549,9 @@ static void run_with_model(uint64_t seed, const struct sim_options *options,
         watchers_finish(s);
     }
     placement_check(s);
+    if (s->has_swaps) {
+        swaps_check_rest(s);
+    }
     end(s, total);
 }
 

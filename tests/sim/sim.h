@@ -239,6 +239,11 @@ struct sim_host {
     struct sim_exec execs[SIM_EXECS];
     struct sim_programs programs;
     bool is_drained;
+    struct { /* swaps.c: the times, on its clock, in which no change of roles could gain anything */
+        mono_ms since;       /* the start of the present one; 0: there is none */
+        mono_ms answered_at; /* all voters had answered by then, at that start */
+        mono_ms last_at;     /* `answered_at` of the last one that this leader must have noticed */
+    } optimal;
     struct holders holders; /* as its process counts them */
     uint64_t clients;       /* number of connections so far */
     mono_ms loyal_until;    /* a lease may rest on what its last process acknowledged; its clock */

@@ -10,6 +10,7 @@ struct sim_stats {
         snapshots;
     uint64_t leases, expiries, keepalives, watched, cancellations, histories, gaps, range_gaps,
         wins, moves, evictions, recoveries, largest, copies, stops, quorum_stops, swaps, swaps_cut;
+    uint64_t promotions, demotions; /* by a leader itself, as the swaps */
     uint64_t outages; /* that had to be critical (truth.h). The fields after it are no sums */
     uint64_t unnamed_ms_max, false_alarm_ms_max;
 };

@@ -42,18 +42,6 @@ static const char *tls_fault_text(const struct node *node, const struct node_mem
     return m->is_reachable ? texts[node_member_tls(node, m->id).fault] : NULL;
 }
 
-/* Returns the number of otherwise healthy voters with a TLS fault. Each such voter is lost as soon
- * as its links break. */
-static uint32_t voters_with_tls_fault(const struct node *node, const struct node_health *now)
-{
-    uint32_t count = 0;
-
-    for (const struct node_member_health *m = now->members; m < now->members + now->count; m++) {
-        count += m->role == RAFT_VOTER && m->ability == RAFT_HEALTHY && tls_fault_text(node, m);
-    }
-    return count;
-}
-
 static uint32_t missing_links_mask(const struct node_health *now, const struct mesh *mesh,
                                    raft_id id)
 {
@@ -122,8 +110,6 @@ void members_fill_health_facts(const struct scan_context *l, struct health_membe
     struct node_links links;
 
     node_links_get(l->node, now, &links);
-    links.failures_tolerated -=
-        min_u32(links.failures_tolerated, voters_with_tls_fault(l->node, now));
     l->out->tolerance_lost_to_links =
         now->voter_counts.healthy > now->quorum_size
             ? now->voter_counts.healthy - now->quorum_size - links.failures_tolerated

@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "core/node/roles.h"
 #include "core/scan/scan_context.h"
 
 /* Each function adds one family of problems. Among equally bad problems, the list keeps this
@@ -80,6 +81,17 @@ static void report_missing_lease(struct problem_scan *scan, struct node *node,
     node_set_finding(node, PROBLEM_NO_CLAIM, has_lasted ? l->node_status.reason : NULL);
 }
 
+/* Passes on to the node that a maintenance no longer excuses its member, which then may lose its
+ * vote. The age of a maintenance is known only with a leader's report. */
+static void report_overdue_maintenance(struct node *node, const struct scan_context *l)
+{
+    const struct problem_context *c = &l->problems->context;
+
+    if (!l->problems->lacks_leader_report) {
+        node_set_maintenance_overdue(node, c->maintenance_age_ms && !c->member_in_maintenance);
+    }
+}
+
 void problem_scan_run(struct problem_scan *scan, struct node *node, const struct scan_input *in,
                       struct scan_result *out, struct buf *line)
 {
@@ -106,6 +118,7 @@ void problem_scan_run(struct problem_scan *scan, struct node *node, const struct
     start_times_begin_scan(l.problems->start_times, in->now);
     services_begin_scan(&l);
     planned_begin_scan(&l);
+    report_overdue_maintenance(node, &l);
     quorum_loss_begin_scan(&l);
     find_all_problems(&l, line);
     start_times_end_scan(l.problems->start_times, !l.problems->lacks_leader_report);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "core/health/sites.h"
+#include "core/node/roles.h"
 #include "core/raft/membership.h"
 #include "core/scan/scan_context.h"
 
@@ -13,7 +14,25 @@
     for (const struct node_member_health *(m) = (l)->members->members;                             \
          (m) < (l)->members->members + (l)->members->count; (m)++)
 
-enum { DOWN_MS = 30000 }; /* after this time, a learner is suggested in the place of a voter */
+enum {
+    DOWN_MS = 30000,    /* after this time, a learner is suggested in the place of a voter */
+    REBOOT_MS = 300000, /* the same for a voter that no leader has seen fail */
+};
+
+static bool is_unexcused_voter(const struct scan_context *l, const struct node_member_health *m)
+{
+    return m->role == RAFT_VOTER && m->id != l->problems->context.member_in_maintenance;
+}
+
+/* Returns true if the leader will take this voter's vote, unless the voter counts again before.
+ * `spare` is the best learner for it. */
+static bool will_lose_vote(const struct scan_context *l, const struct node_member_health *m,
+                           struct node_spare spare)
+{
+    return node_replace_voter_after(l->node) && m->id != l->members->reported_by &&
+           l->members->voter_counts.writable >= l->members->quorum_size &&
+           ((spare.id && !spare.obstacle) || node_would_demote(l->node, l->members, m));
+}
 
 static void find_critical_sites(const struct scan_context *l)
 {
@@ -41,6 +60,11 @@ static void find_unsteady_voters(const struct scan_context *l)
             struct problem_draft draft = scan_draft_for_member(l, PROBLEM_VOTER_UNSTEADY, m->id);
 
             draft.advice = members_crash_advice(l, m->id);
+            if (!draft.advice &&
+                will_lose_vote(l, m,
+                               node_choose_spare(l->node, l->members, m->id, &(uint32_t){}))) {
+                draft.advice = "Repair the network or the host of NAME."; /* but do not remove it */
+            }
             problem_add(l->problems, &draft, "%s has dropped out %d times within %s",
                         node_label(l->node, m->id).text, PEER_DROPS_MAX,
                         human_duration_text(PEER_DROPS_MS).text);
@@ -83,26 +107,24 @@ void quorum_advise_on_silence(const struct scan_context *l, struct health_member
     uint32_t taken = 0;
 
     MEMBER_EACH (m, l) {
-        if (m->is_reachable || m->role != RAFT_VOTER ||
-            m->id == l->problems->context.member_in_maintenance) {
+        if (m->is_reachable || !is_unexcused_voter(l, m)) {
             continue;
         }
         const struct node_spare spare = node_choose_spare(l->node, l->members, m->id, &taken);
+        const bool is_automatic = will_lose_vote(l, m, spare);
 
-        if (!spare.id) {
+        if (!spare.id && !is_automatic) {
             continue;
         }
         advice.size = 0;
         buf_put_str(&advice, "Start raftd on NAME, or repair the network. ");
-        if (after_ms && !spare.obstacle) {
+        if (is_automatic && spare.id && !spare.obstacle) {
             buf_put_str(&advice, "Otherwise the learner ");
             put_member_argument(l, spare.id, &advice);
-            buf_printf(&advice, " takes its vote after %s", human_duration_text(after_ms).text);
-            if (after_ms < NODE_REBOOT_MS) {
-                buf_printf(&advice, ", or after %s if no leader has seen it fail",
-                           human_duration_text(NODE_REBOOT_MS).text);
-            }
-            buf_put_u8(&advice, '.');
+            buf_printf(&advice, " takes its vote after %s.", human_duration_text(after_ms).text);
+        } else if (is_automatic) {
+            buf_printf(&advice, "Otherwise it becomes a learner after %s.",
+                       human_duration_text(after_ms).text);
         } else {
             buf_put_str(&advice, "If that host is lost for good, ");
             put_replace_server_command(l, m->id, spare.id, &advice);
@@ -113,23 +135,41 @@ void quorum_advise_on_silence(const struct scan_context *l, struct health_member
     buf_done(&advice);
 }
 
-static void add_replaceable_voter(const struct scan_context *l, raft_id voter,
+static void add_replaceable_voter(const struct scan_context *l, const struct node_member_health *m,
                                   struct node_spare spare)
 {
-    const raft_id learner = spare.id;
     const bool is_blocked = spare.obstacle && node_replace_voter_after(l->node);
-    struct problem_draft draft = scan_draft_for_member(l, PROBLEM_LEARNER_CAN_VOTE, voter);
+    struct problem_draft draft = scan_draft_for_member(l, PROBLEM_LEARNER_CAN_VOTE, m->id);
     struct buf advice = BUF_INIT;
 
     buf_put_str(&advice, is_blocked ? "Remove that obstacle. Or, to accept it, "
                                     : "If that voter will not return soon, ");
-    put_replace_server_command(l, voter, learner, &advice);
+    put_replace_server_command(l, m->id, spare.id, &advice);
     draft.advice = buf_str(&advice);
-    problem_add(l->problems, &draft, "%s is down, and the learner %s could vote in its place%s%s",
-                node_label(l->node, voter).text, node_label(l->node, learner).text,
+    problem_add(l->problems, &draft, "%s %s, and the learner %s could vote in its place%s%s",
+                node_label(l->node, m->id).text,
+                m->is_reachable ? "does not count as a healthy voter" : "is down",
+                node_label(l->node, spare.id).text,
                 is_blocked ? ". raftd does not swap them by itself, because that learner " : "",
                 is_blocked ? spare.obstacle : "");
     buf_done(&advice);
+}
+
+/* Returns true if it is time to name a learner for this voter. With replace_voter_after, any reason
+ * for which the voter does not count will do, as it does for the leader. Without it, the advice is
+ * a removal, so the voter has to be silent, and one that may be rebooting gets more time. */
+static bool needs_replacement(const struct scan_context *l, const struct node_member_health *m)
+{
+    if (!node_replace_voter_after(l->node)) {
+        const bool has_failed = node_voter_dropout_ms_ago(l->node, m->id) <= m->silent_ms;
+
+        return m->silent_ms >= (has_failed ? DOWN_MS : REBOOT_MS);
+    }
+    const uint64_t key =
+        ~problem_start_time_key(PROBLEM_LEARNER_CAN_VOTE, problem_subject_of_name(nullptr), m->id);
+
+    return m->id != l->members->reported_by && !node_member_counts(l->node, m) &&
+           start_times_record(l->problems->start_times, key, m->silent_ms, false) >= DOWN_MS;
 }
 
 static void find_replaceable_voters(const struct scan_context *l)
@@ -137,11 +177,11 @@ static void find_replaceable_voters(const struct scan_context *l)
     uint32_t taken = 0;
 
     MEMBER_EACH (m, l) {
-        if (node_voter_is_down(l->node, m, DOWN_MS)) {
+        if (is_unexcused_voter(l, m) && needs_replacement(l, m)) {
             const struct node_spare spare = node_choose_spare(l->node, l->members, m->id, &taken);
 
-            if (spare.id) {
-                add_replaceable_voter(l, m->id, spare);
+            if (spare.id && !will_lose_vote(l, m, spare)) {
+                add_replaceable_voter(l, m, spare);
             }
         }
     }

@@ -167,17 +167,15 @@ void commands_audit_move_leader(struct server *s, const struct node_answer *a)
     }
 }
 
-/* Creates an audit record for the automatic replacement of a voter. Two leaders may report the same
- * swap, so the record's id depends only on the log entry. */
+/* Creates an audit record for an automatic change of roles. Two leaders may report the same swap,
+ * so the record's id depends only on the log entry. */
 void commands_audit_voter_swap(struct server *s, const struct node_voter_swap *swap)
 {
     const struct uuid cluster = calls_cluster(&s->calls);
-    struct audit_record o = make_record(s, NULL, "replace-voter", 0);
+    struct audit_record o = make_record(s, NULL, "", 0);
 
     o.id = hash64(swap->index, &cluster, sizeof cluster);
-    (void)snprintf(o.user, sizeof o.user, "replace_voter_after");
-    (void)snprintf(o.arguments, sizeof o.arguments, "%.75s with %.75s",
-                   node_label(s->node, swap->voter).text, node_label(s->node, swap->learner).text);
+    show_describe_role_change(s, swap->voter, swap->learner, &o);
     set_record_result(&o, 0, 0, 0);
     add_record(s, &o);
 }

@@ -5,6 +5,7 @@
 
 #include "base/err.h"
 #include "base/human.h"
+#include "core/node/roles.h"
 #include "core/raft/membership.h"
 #include "raftd/commands/commands.h"
 #include "raftd/commands/requests.h"
@@ -79,6 +80,19 @@ static void warn_of_new_leader(const struct server *s, const struct member_chang
     }
 }
 
+static void warn_of_undone_demotion(const struct server *s, raft_id id, struct buf *out)
+{
+    if (node_would_undo_demotion(s->node, id)) {
+        buf_printf(
+            out,
+            "%sthe leader will make %s a voter again within %s (replace_voter_after), because "
+            "the cluster then tolerates more failures. To prevent that, add or promote "
+            "another voter, or set priority = 0 on that member",
+            out->size ? ". " : "", node_label(s->node, id).text,
+            human_duration_text(node_replace_voter_after(s->node)).text);
+    }
+}
+
 static void put_change_result(struct server *s, const struct member_change_request *c,
                               const struct peer_change_reply *done)
 {
@@ -96,6 +110,9 @@ static void put_change_result(struct server *s, const struct member_change_reque
         words.name = c->removed_member_name;
     }
     warn_of_new_leader(s, c, new_leader_after_change(s, c, done), &warning);
+    if (c->request.kind == PEER_CHANGE_DEMOTE) {
+        warn_of_undone_demotion(s, c->request.member_id, &warning);
+    }
     words.warning = buf_str(&warning);
     report_put_change_result(&s->reply_json, &c->request, done, &words);
     buf_done(&warning);

@@ -87,6 +87,26 @@ static void collect_missing_links(const struct mesh *mesh, struct report_member 
     }
 }
 
+/* Finds the voter that has last taken this learner's vote in a swap. Only the audit records know of
+ * that, and all members have them. */
+static void collect_swap(const struct server *s, const struct raft_membership *m,
+                         struct report_member *out)
+{
+    const struct audit_record *last = nullptr;
+
+    for (const struct raft_member *by = m->members; by < m->members + m->members_count; by++) {
+        const struct audit_record *o = out->role == RAFT_LEARNER && by->role == RAFT_VOTER
+                                           ? show_find_swap(s, out->id, by->id)
+                                           : nullptr;
+
+        if (o && (!last || o->sequence_number > last->sequence_number)) {
+            last = o;
+            out->replaced_by = by->id;
+            out->replaced_ms_ago = max_u64(mono_wall_ms(), o->at_ms + 1) - o->at_ms;
+        }
+    }
+}
+
 static void collect_member(const struct server *s, const struct raft_member *member,
                            const struct node_health *health, struct report_member *out)
 {
@@ -149,6 +169,7 @@ void show_collect_members(const struct server *s, struct report_members *out)
     for (uint32_t i = 0; i < m->members_count; i++) {
         collect_member(s, &m->members[i], &health, &out->rows[i]);
         collect_missing_links(&links.mesh, &out->rows[i]);
+        collect_swap(s, m, &out->rows[i]);
     }
 }
 

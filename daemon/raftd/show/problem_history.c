@@ -1,6 +1,8 @@
 /* Keeps the history of problems up to date, logs when a problem begins and ends, and writes past
  * problems and audit records for `history` and the overview. */
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/human.h"
 #include "base/log.h"
@@ -138,6 +140,38 @@ static void put_audit_record(struct jw *j, const struct server *s, const struct 
     jw_str_or_null(j, "error", o->error);
     jw_u64_or_null(j, "took_ms", o->has_ended, o->took_ms);
     jw_object_end(j);
+}
+
+void show_describe_role_change(const struct server *s, raft_id voter, raft_id learner,
+                               struct audit_record *out)
+{
+    const bool is_swap = voter && learner;
+
+    (void)snprintf(out->user, sizeof out->user, "replace_voter_after");
+    (void)snprintf(out->command, sizeof out->command, "%s",
+                   is_swap ? "replace-voter"
+                   : voter ? "demote"
+                           : "promote");
+    (void)snprintf(out->arguments, sizeof out->arguments, "%.75s%s%.75s",
+                   voter ? node_label(s->node, voter).text : "", is_swap ? " with " : "",
+                   learner ? node_label(s->node, learner).text : "");
+}
+
+const struct audit_record *show_find_swap(const struct server *s, raft_id voter, raft_id learner)
+{
+    const struct audit_log *all = &s->audit_records;
+    struct audit_record wanted;
+
+    show_describe_role_change(s, voter, learner, &wanted);
+    for (uint32_t i = all->count; i > 0; i--) {
+        const struct audit_record *o = &all->items[i - 1];
+
+        if (strcmp(o->command, wanted.command) == 0 &&
+            strcmp(o->arguments, wanted.arguments) == 0) {
+            return o;
+        }
+    }
+    return nullptr;
 }
 
 void show_audit_records(const struct server *s, bool is_privileged, struct buf *out)

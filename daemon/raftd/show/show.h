@@ -75,6 +75,12 @@ void show_update_problem_history(struct server *s);
 void show_past_problems(const struct server *s, bool is_privileged, uint32_t most, struct buf *out);
 void show_service_failures(const struct server *s, bool is_privileged, struct buf *out);
 void show_audit_records(const struct server *s, bool is_privileged, struct buf *out);
+/* Fills in the user, the command and the arguments of the audit record for an automatic change of
+ * roles, whose members are as in struct node_voter_swap. */
+void show_describe_role_change(const struct server *s, raft_id voter, raft_id learner,
+                               struct audit_record *out);
+/* Returns the last record of a swap in which `learner` took the vote of `voter`, or NULL. */
+const struct audit_record *show_find_swap(const struct server *s, raft_id voter, raft_id learner);
 
 /* Logs the locks whose holder has changed. Call it after each turn of the loop. */
 void show_log_holder_changes(struct server *s);

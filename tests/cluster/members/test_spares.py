@@ -1,4 +1,6 @@
-"""A learner replaces a dead voter by itself. tests/unit/core/node/test_spares.c has the conditions."""
+"""The leader changes the roles by itself. tests/unit/core/node/test_spares.c has the conditions."""
+import re
+
 import pytest
 import spare_rounds
 from harness import CALM, wait_until
@@ -36,8 +38,43 @@ def test_a_frozen_voter_is_replaced_and_told_how_to_return(make_cluster, start):
     voter.resume()
     voter.ok("reload")
     assert "cluster.replace_voter_after" in await_problem(leader, "settings_differ")["summary"]
-    wait_until(lambda: f"raftctl promote n{voter.id}" in leader.run("status", text=True).stdout, 30, "status says so")
+    way_back = f"raftctl promote n{voter.id} && raftctl demote n{spare.id}"
+    wait_until(lambda: way_back in status_text(leader), 30, "the priority's line says so")
     holding(start(voter))  # a learner can hold a lock, so no swap takes a standby from one
+
+
+def status_text(node):
+    return " ".join(node.run("status", text=True).stdout.split())
+
+
+@pytest.mark.slow
+def test_the_cluster_keeps_three_voters(make_cluster):
+    cluster = make_cluster(3, options={**CALM, AFTER: "1s"}).formed()
+    leader, spare = cluster.leader(), cluster.add_node()
+    voter, other = cluster.others(leader, spare)
+
+    def await_voters(*nodes):
+        wait_until(lambda: {each for each, role in cluster.roles(leader).items() if role == "voter"}
+                   == {node.id for node in nodes}, 60, "these members vote")
+
+    assert f"will make n{voter.id} a voter again" in " ".join(other.ok("demote", voter.id, timeout="30s")["warnings"])
+    await_voters(leader, voter, other)
+    leader.ok("add-server", spare.address, "--learner", timeout="30s")
+    voter.stop()
+    await_voters(leader, spare, other)
+    voter.start()
+    said = (rf"n{spare.id} took the vote of n{voter.id} \S+ ago\. "
+            r"To swap back, run raftctl (\w+ \d+) && raftctl (\w+ \d+)")
+    for command in wait_until(lambda: re.search(said, status_text(voter)), 30, "status has the swap").groups():
+        assert "voter again" not in str(leader.ok(*command.split(), timeout="30s"))
+    await_voters(leader, voter, other)
+    assert "took the vote" not in status_text(leader)
+    voter.kill()
+    leader.ok("remove-server", voter.id, timeout="30s")
+    await_voters(leader, spare, other)
+    records = [(each["command"], each["arguments"]) for each in leader.ok("history", "--all")["orders"]
+               if each["user"] == "replace_voter_after"]
+    assert records[:2] == [("promote", f"n{voter.id}"), ("replace-voter", f"n{voter.id} with n{spare.id}")]
 
 
 @needs_strace

@@ -2,6 +2,7 @@
  * leader's report, which all members get, or this node's own links if there is no leader. */
 #include "base/minmax.h"
 #include "core/node/internal.h"
+#include "core/node/roles.h"
 
 /* ---- By the leader's report ---- */
 
@@ -177,11 +178,35 @@ static void add_missing_leader_links(const struct node *n, const struct node_hea
     }
 }
 
+bool node_member_counts(const struct node *n, const struct node_member_health *m)
+{
+    return m->ability == RAFT_HEALTHY && !node_member_tls(n, m->id).fault;
+}
+
+/* Returns how many voters may fail, given the missing links of this age. A voter with a TLS fault
+ * is lost as soon as its links break, so it counts as one of those failures. */
+static uint32_t count_tolerated_failures(const struct node *n, const struct node_health *health,
+                                         const struct mesh *mesh, enum mesh_outage_age age)
+{
+    struct mesh_voters healthy = {.quorum_size = health->quorum_size};
+    uint32_t with_tls_fault = 0;
+
+    for (const struct node_member_health *m = health->members; m < health->members + health->count;
+         m++) {
+        if (m->role == RAFT_VOTER && m->ability == RAFT_HEALTHY) {
+            healthy.ids[healthy.count++] = m->id;
+            with_tls_fault += !node_member_counts(n, m);
+        }
+    }
+    const uint32_t tolerated = mesh_failures_tolerated(mesh, age, &healthy, health->reported_by);
+
+    return tolerated - min_u32(tolerated, with_tls_fault);
+}
+
 /* Collects the missing links between running members, and computes how many failures the voters
  * still tolerate without those links. */
 void node_links_get(const struct node *n, const struct node_health *health, struct node_links *out)
 {
-    struct mesh_voters healthy = {.quorum_size = health->quorum_size};
     struct mesh *mesh = &out->mesh;
     uint32_t answering = 0;
 
@@ -194,16 +219,9 @@ void node_links_get(const struct node *n, const struct node_health *health, stru
         mesh->missing_links[MESH_LASTING][i] &= mesh->missing_links[MESH_NOW][i];
     }
     add_missing_leader_links(n, health, mesh);
-    for (uint32_t i = 0; i < health->count; i++) {
-        if (health->members[i].role == RAFT_VOTER && health->members[i].ability == RAFT_HEALTHY) {
-            healthy.ids[healthy.count++] = health->members[i].id;
-        }
-    }
-    out->failures_tolerated =
-        mesh_failures_tolerated(mesh, MESH_LASTING, &healthy, health->reported_by);
+    out->failures_tolerated = count_tolerated_failures(n, health, mesh, MESH_LASTING);
     out->may_tolerate_fewer =
-        mesh_failures_tolerated(mesh, MESH_NOW, &healthy, health->reported_by) <
-        out->failures_tolerated;
+        count_tolerated_failures(n, health, mesh, MESH_NOW) < out->failures_tolerated;
 }
 
 /* ---- Other queries ---- */

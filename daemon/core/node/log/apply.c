@@ -24,7 +24,7 @@ static void apply_membership(struct node *n, const struct raft_entry *e)
             reads_on_node_removed(n);
         }
     }
-    spares_report_applied_swap(n, m);
+    spares_on_applied_membership(n, m);
     mem_free(m);
 }
 

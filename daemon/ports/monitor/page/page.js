@@ -187,6 +187,8 @@ function drawHead({status}) {
   put($("facts"), [plural(status.keys, "key"), plural(status.key_leases, "lease"), `revision ${status.revision}`,
                    `raftd ${status.version}`, `up\u00a0${duration(status.process.uptime_ms)}`].join(" · "));
   put($("permit"), permit ? `${memberName(permit.member)} is in maintenance, for ${duration(permit.age_ms)}.` : "");
+  put($("swaps"), status.members.filter(member => member.replaced_by).map(member =>
+    `${memberName(member.replaced_by)} took the vote of ${memberName(member.id)} ${duration(member.replaced_ms)} ago.`).join(" "));
   const worst = tone !== "bad" && problems[0];
   drawTab(...worst ? [titleOf(worst), toneOf(worst)] : [word, tone]);
 }

@@ -167,7 +167,7 @@ static void the_advice_for_a_silent_voter_names_the_learner(void **state)
     rig_run(&g, 1500);
     assert_string_equal(listed(&g, 2, PROBLEM_MEMBER_SILENT, true),
                         "Start raftd on n3, or repair the network. Otherwise the learner n4 takes "
-                        "its vote after 5.0s, or after 5m00s if no leader has seen it fail.");
+                        "its vote after 5.0s.");
     node_set_drained(g.nodes[4], true);
     rig_run(&g, 30000);
     assert_string_equal(
@@ -213,6 +213,40 @@ static void the_network_is_not_blamed_for_a_member_that_keeps_crashing(void **st
     rig_done(&g);
 }
 
+static void no_warning_advises_a_removal_while_a_change_is_due(void **state)
+{
+    (void)state;
+    for (uint32_t learners = 0; learners < 2; learners++) {
+        struct rig g;
+
+        grow_with_learners(&g, 4 - learners, learners);
+        switch_swaps_on(&g);
+        for (raft_id id = 1; id <= 4; id++) {
+            node_set_replace_after(g.nodes[id], 60000);
+        }
+        rig_kill(&g, 3);
+        assert_replaceable(&g, 40000, "");
+        assert_non_null(strstr(listed(&g, 2, PROBLEM_MEMBER_SILENT, true),
+                               learners ? "Otherwise the learner n4 takes its vote after 1m00s."
+                                        : "Otherwise it becomes a learner after 1m00s."));
+        rig_done(&g);
+    }
+}
+
+static void a_blocked_swap_is_a_warning_whatever_the_voter_lacks(void **state)
+{
+    (void)state;
+    struct rig g;
+
+    grow_with_learners(&g, 3, 1);
+    switch_swaps_on(&g);
+    node_set_drained(g.nodes[4], true);
+    node_set_disk_state(g.nodes[3], PEER_DISK_STALLED);
+    assert_replaceable(&g, 2000, "");
+    assert_replaceable(&g, 31000, "n3");
+    rig_done(&g);
+}
+
 static void give_odd_names(raft_id id, struct node_config *c)
 {
     (void)snprintf(c->name, sizeof c->name, "%s", id == 4 ? "a;reboot" : "twin");
@@ -241,6 +275,8 @@ int main(void)
         cmocka_unit_test(each_dead_voter_gets_another_learner_that_has_caught_up),
         cmocka_unit_test(a_warning_stands_until_the_chosen_learner_votes),
         cmocka_unit_test(the_advice_for_a_silent_voter_names_the_learner),
+        cmocka_unit_test(no_warning_advises_a_removal_while_a_change_is_due),
+        cmocka_unit_test(a_blocked_swap_is_a_warning_whatever_the_voter_lacks),
         cmocka_unit_test(the_commands_have_ids_if_the_names_would_not_work),
     };
 
