@@ -123,11 +123,13 @@ static bool holds_less(const struct sim_host *h, const struct sim_promise *p, ra
     return states_durable(&h->copy) < p->index || (p->voted && d->vote != by);
 }
 
-/* Can `by` report that now? `by` is up, both are members, and messages pass between them. */
+/* Can `by` report that now? `by` is up, both are members, and messages pass between them. A process
+ * that was asked to stop may exit in the turn in which they meet. */
 static bool can_tell(const struct sim *s, const struct sim_host *by, const struct sim_host *h)
 {
-    return by != h && host_is_up(by) && by->paused_until <= s->now && members_has(&by->force, by) &&
-           members_has(&by->force, h) && holds_less(h, &by->told[h->id - 1], by->id) &&
+    return by != h && host_is_up(by) && !by->stop.limit && by->paused_until <= s->now &&
+           members_has(&by->force, by) && members_has(&by->force, h) &&
+           holds_less(h, &by->told[h->id - 1], by->id) &&
            !network_is_blocked(s, h->id - 1, by->id - 1) &&
            !network_is_blocked(s, by->id - 1, h->id - 1);
 }
