@@ -101,7 +101,7 @@ static void enlarge(struct peer_progress *p, uint32_t at)
     p->members[at].links = (struct peer_missing_links){
         .is_reported = true, .membership_index = INT64_MAX, .count = PEER_LINKS_MAX};
     memset(p->members[at].links.ids, 0xff, sizeof p->members[at].links.ids);
-    p->members[at].host = (struct peer_host){true, true, true, ~0U, ~0U, ~0U, ~0U};
+    p->members[at].host = (struct peer_host){true, true, true, true, ~0U, ~0U, ~0U, ~0U};
     p->members[at].verdict = (struct peer_verdict){VOTER_BETTER, ~0U, ~0U};
 }
 
