@@ -26,6 +26,11 @@ void config_put_shared(const struct config *c, enum shared_setting setting, stru
     }
 }
 
+const char *config_shared_default(enum shared_setting setting)
+{
+    return option_of(setting)->default_text;
+}
+
 static uint64_t number_of(enum shared_kind kind, const void *field)
 {
     if (kind == SHARED_LIST) {

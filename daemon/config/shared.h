@@ -7,6 +7,7 @@
 
 /* Appends a setting's value without quotes, or nothing if it is the default. */
 void config_put_shared(const struct config *c, enum shared_setting setting, struct buf *out);
+const char *config_shared_default(enum shared_setting setting);
 
 /* Returns the number that stands for a setting's value (enum shared_kind), or 0 if raftd would
  * refuse `text`. The file of a SHARED_FILE is not read, so each valid path gives SHARED_UNSET. */

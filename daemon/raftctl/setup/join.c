@@ -279,8 +279,9 @@ static int check_invitation_is_open(struct join_command *j, bool needs_answer, s
 
 /* ---- Settings and files ---- */
 
-/* Plans a setting that has to be the same on all members. A value that the operator has set stays,
- * with a warning if it differs. A file has secrets that the invitation lacks, so it is only named. */
+/* Plans a setting that has to be the same on all members. `value` is empty if the cluster has the
+ * default. A value that the operator has set stays, with a warning if it differs, unless it would
+ * harm the cluster. A file has secrets that the invitation lacks, so it is only named. */
 static void plan_shared_setting(const struct join_command *j, enum shared_setting setting,
                                 const char *value)
 {
@@ -288,7 +289,20 @@ static void plan_shared_setting(const struct join_command *j, enum shared_settin
     const bool is_number = row->kind == SHARED_DURATION || row->kind == SHARED_SIZE;
     const struct setting own = plan_get_current(&j->files->plan, row->section, row->key,
                                                 is_number ? TYPED_WORD : TYPED_TEXT);
+    const char *needed = value[0] ? value : config_shared_default(setting);
 
+    if (setting == SHARED_ELECTION_TIMEOUT && own.is_given &&
+        config_parse_shared(setting, own.value) < config_parse_shared(setting, needed)) {
+        ctl_warn("join",
+                 "[%s] %s becomes %s as in the cluster, because %s would shorten the leader's "
+                 "claims and stop applications",
+                 row->section, row->key, needed, own.value);
+        plan_set(&j->files->plan, row->section, row->key, needed);
+        return;
+    }
+    if (!value[0]) {
+        return;
+    }
     if (row->kind == SHARED_FILE) {
         if (!own.value[0]) {
             ctl_warn("join",
@@ -313,9 +327,7 @@ static void plan_shared_settings(const struct join_command *j)
     for (enum shared_setting i = 0; i < SHARED_SETTING_COUNT; i++) {
         value.size = 0;
         buf_put(&value, j->invitation->settings[i].data, j->invitation->settings[i].size);
-        if (value.size) {
-            plan_shared_setting(j, i, buf_str(&value));
-        }
+        plan_shared_setting(j, i, buf_str(&value));
     }
     buf_done(&value);
 }

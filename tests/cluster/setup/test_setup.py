@@ -72,6 +72,15 @@ def test_join_writes_the_settings_that_have_to_be_equal(first):
     assert "locks stays vip, but the cluster has db" in done.stderr and "applications stays" not in done.stderr
 
 
+def test_join_raises_a_shorter_election_timeout(first):
+    node = host(first.cluster)
+    node.conf.write_text(node.conf.read_text() + "[raft]\nelection_timeout = 350ms\n")
+    done = run(node, "join", line=invite(first, node))
+    assert done.returncode == 0 and "350ms would shorten" in done.stderr, done
+    assert TIMING.splitlines()[1] in becomes_voter(node).conf.read_text()
+    assert not first.status()["health"]["differences"]
+
+
 @pytest.mark.upgrade
 @pytest.mark.parametrize("old_command", ["invite", "join"])
 def test_an_invitation_works_with_the_previous_release(first, old, old_command):
