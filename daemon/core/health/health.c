@@ -157,9 +157,7 @@ static size_t put_optional_clause(const char *text, struct buf *out)
 
 #define RESCUE_ADVICE "Restart no raftd yet: first follow the advice for the lost or damaged files."
 #define ELECTION_ADVICE "Wait a few seconds for the election."
-#define SILENT_WITHOUT_QUORUM_ADVICE                                                               \
-    "Start raftd on NAME, or repair the network. If too many voters are lost for good, see man "   \
-    "raftd-recovery."
+#define SILENT_WITHOUT_QUORUM_ADVICE "Start raftd on NAME, or repair the network."
 #define REFUSAL_ADVICE                                                                             \
     "raftd runs on NAME, but the connection is refused. Remove the cause that the refusal names."
 

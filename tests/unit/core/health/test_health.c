@@ -256,7 +256,7 @@ static void no_change_of_the_members_is_advised_without_a_quorum(void **state)
     silence(&s, 3, 60000);
     assert_false(advises(&s, PROBLEM_MEMBER_SILENT, "remove-server"));
     strcpy(s.members[1].silence_advice, "Run raftctl replace-server.");
-    assert_true(advises(&s, PROBLEM_MEMBER_SILENT, "man raftd-recovery"));
+    assert_true(advises(&s, PROBLEM_MEMBER_SILENT, "Start raftd on"));
 }
 
 static void a_node_that_waits_for_its_cluster_is_not_advised_to_found_one(void **state)
