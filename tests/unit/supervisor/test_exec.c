@@ -11,8 +11,8 @@ static void runs_the_program(void **state)
     fake_start("holder");
     expect("exec true", 0, "", NULL);
     expect("exec -- sh -c 'echo $RAFTD_FENCE $RAFTD_TERM $RAFTD_NODE_ID $RAFTD_CLUSTER_ID; exit 9'",
-           9, "7 7 1 00112233445566778899aabbccddeeff\n", NULL);
-    expect("exec -- sh -c 'kill -KILL $$'", 128 + SIGKILL, "", NULL);
+           9, "7 7 1 00112233445566778899aabbccddeeff\n", "only for a program with a --name");
+    expect("exec -- sh -c 'kill -KILL $$'", 128 + SIGKILL, "", "only for a program with a --name");
 }
 
 /* `exec` with these words gives up waiting and says `piece`. On a busy machine raftd's answer may
@@ -60,7 +60,7 @@ static void a_bad_command_line_is_told_from_a_command_that_ends_with_2(void **st
 
     (void)state;
     fake_start("holder");
-    expect("exec -- sh -c 'exit 2'", 2, "", NULL);
+    expect("exec -- sh -c 'exit 2'", 2, "", "the program has failed");
     expect("exec", 125, "", "exec: an argument is missing: -- CMD...\nUsage: raftctl exec ");
     expect("exec --grace x -- true", 125, "", "--grace: 'x' is not a duration");
     expect("--frob exec true", 125, "", "unknown option '--frob'");
