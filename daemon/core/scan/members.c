@@ -88,15 +88,6 @@ static struct health_member build_member_health(const struct scan_context *l,
                                   .missing_links = missing_links_mask(l->members, mesh, m->id)};
 }
 
-const char *members_crash_advice(const struct scan_context *l, raft_id id)
-{
-    return node_peer_keeps_crashing(l->node, id)
-               ? "Start raftd on NAME if it does not run. It has ended repeatedly without a clean "
-                 "stop, so look for \"out of memory\" in the kernel's log there, and see the log "
-                 "of raftd."
-               : NULL;
-}
-
 void members_fill_health_facts(const struct scan_context *l, struct health_member *members,
                                struct health_facts *out)
 {
@@ -153,7 +144,7 @@ void members_fill_health_facts(const struct scan_context *l, struct health_membe
         quorum_advise_on_silence(l, members);
     }
     for (uint32_t i = 0; i < out->members_count; i++) {
-        const char *advice = members_crash_advice(l, now->members[i].id);
+        const char *advice = quorum_crash_advice(l, now->members[i].id);
 
         if (advice) {
             (void)snprintf(members[i].silence_advice, PROBLEM_ADVICE_SIZE, "%s", advice);

@@ -53,13 +53,22 @@ static void find_critical_sites(const struct scan_context *l)
     buf_done(&text);
 }
 
+const char *quorum_crash_advice(const struct scan_context *l, raft_id id)
+{
+    return node_peer_keeps_crashing(l->node, id)
+               ? "Start raftd on NAME if it does not run. It has ended repeatedly without a clean "
+                 "stop, so look for \"out of memory\" in the kernel's log there, and see the log "
+                 "of raftd."
+               : NULL;
+}
+
 static void find_unsteady_voters(const struct scan_context *l)
 {
     MEMBER_EACH (m, l) {
         if (node_voter_is_flapping(l->node, m->id)) {
             struct problem_draft draft = scan_draft_for_member(l, PROBLEM_VOTER_UNSTEADY, m->id);
 
-            draft.advice = members_crash_advice(l, m->id);
+            draft.advice = quorum_crash_advice(l, m->id);
             if (!draft.advice &&
                 will_lose_vote(l, m,
                                node_choose_spare(l->node, l->members, m->id, &(uint32_t){}))) {

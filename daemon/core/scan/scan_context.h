@@ -85,8 +85,6 @@ void services_check_standbys(const struct scan_context *l, const struct service_
 void members_fill_health_facts(const struct scan_context *l, struct health_member *members,
                                struct health_facts *out);
 void members_find_problems(const struct scan_context *l);
-/* Returns the advice for the absences of a member that keeps crashing, or NULL for any other. */
-const char *members_crash_advice(const struct scan_context *l, raft_id id);
 /* Advances the service record of an application by this poll, and returns the record. */
 struct service_record *applications_update_record(const struct scan_context *l,
                                                   const struct application_table *t,
@@ -97,6 +95,8 @@ void locks_find_problems(const struct scan_context *l);
 void locks_put_names(const struct scan_context *l, struct buf *out);
 void jobs_find_problems(const struct scan_context *l);
 void quorum_find_problems(const struct scan_context *l);
+/* Returns the advice for the absences of a member that keeps crashing, or NULL for any other. */
+const char *quorum_crash_advice(const struct scan_context *l, raft_id id);
 /* Sets the advice for each silent voter that a learner could replace, because the usual advice
  * would remove that voter. `members` has an element for each member, in the order of the poll. */
 void quorum_advise_on_silence(const struct scan_context *l, struct health_member *members);

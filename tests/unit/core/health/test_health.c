@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <string.h>
 
 #include <cmocka.h>
@@ -255,7 +256,7 @@ static void no_change_of_the_members_is_advised_without_a_quorum(void **state)
     assert_true(advises(&s, PROBLEM_MEMBER_SILENT, "remove-server"));
     silence(&s, 3, 60000);
     assert_false(advises(&s, PROBLEM_MEMBER_SILENT, "remove-server"));
-    strcpy(s.members[1].silence_advice, "Run raftctl replace-server.");
+    (void)snprintf(s.members[1].silence_advice, PROBLEM_ADVICE_SIZE, "Run raftctl replace-server.");
     assert_true(advises(&s, PROBLEM_MEMBER_SILENT, "Start raftd on"));
 }
 
