@@ -98,7 +98,8 @@ def test_an_application_that_has_failed(trio, tmp_path):
     trio.leader().run("exec", "--name", "mail", "--", "false")
     all_judge(trio, "degraded")
     named = {series: value for series, value in scrape(trio).items() if "raftd_application_down" not in series}
-    assert firing(tmp_path, before, named) == {"RaftdDegraded", "RaftdApplicationDown", "RaftdApplicationFailed"}
+    assert firing(tmp_path, before, named) == {"RaftdDegraded", "RaftdApplicationDown", "RaftdApplicationFailed",
+                                               "RaftdCriticalProblem"}
 
 
 def test_a_lost_quorum(brisk, tmp_path):

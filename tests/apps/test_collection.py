@@ -348,7 +348,7 @@ status) echo '{status}'; touch {tmp_path}/seen ;;
     rm {tmp_path}/seen; until [ -e {tmp_path}/seen ]; do sleep 0.1; done; exit 124 ;;
 esac""")
     done = play(tmp_path, [{"raftd.cluster.turn": {"script": "true", "others": [1]}}], {})
-    assert done.returncode == 0 and "--wait-timeout=260s" in (tmp_path / "calls").read_text(), done.stdout
+    assert done.returncode == 0 and "--wait-timeout=1070s" in (tmp_path / "calls").read_text(), done.stdout
 
 
 def seen_by(own, *members):
@@ -358,11 +358,15 @@ def seen_by(own, *members):
         "members": [{"id": n, "name": f"web{n}", "role": "voter", "answers": True, **more} for n, more in members]}}
 
 
+def plan_of(is_learner):
+    return {"is_learner": is_learner, "settings": {"cluster": []}}
+
+
 def change_members(directory, member, **variables):
     """Runs the tasks that change the membership, for a group that lacks web3."""
     host = seen_by(1, (1, {}), (3, member))
     return play(directory, [{"import_tasks": f"{ROLE}/tasks/membership.yml"}], {
-        "raftd_host": host, "raftd_hosts": {"web1": host}, "raftd_plans": {"web1": {"is_learner": None}}, **variables})
+        "raftd_host": host, "raftd_hosts": {"web1": host}, "raftd_plans": {"web1": plan_of(None)}, **variables})
 
 
 @pytest.mark.heavy
@@ -388,7 +392,7 @@ def test_the_cluster_gains_voters_before_it_loses_any():
     learner = {"role": "learner"}
     members = [(1, {}), (2, learner), (3, learner), (4, {}), (5, learner), (6, {**learner, "auto_promote": True})]
     hosts = {f"web{n}": seen_by(n, *members, (7, {})) for n, _ in members}
-    plans = {name: {"is_learner": wanted} for name, wanted in zip(hosts, [True, False, None, None, True, False])}
+    plans = {name: plan_of(wanted) for name, wanted in zip(hosts, [True, False, None, None, True, False])}
     for away in ([], ["web8"]):
         changes = FILTERS["member_changes"](plans, hosts, {"names": [*hosts], "remove": [7], "away": away})
         assert [(each["command"], each["id"], each["is_deferred"]) for each in changes] == [

@@ -249,10 +249,12 @@ def test_the_morning_after(browser, single):
         return [past["until_ms"] for past in node.get("/v1/overview").obj["past_problems"]]
 
     wait_until(ends, 40, "the outage is recorded")
-    noted(node, "db", SERVICE)
+    holder = noted(node, "db", SERVICE)
     node.ok("remove-lease", "--force", lease)
     wait_until(lambda: all(ends()), 30, "its end is recorded")
     node.restart()
+    node.ok("renew-lease", holder)
+    wait_until(lambda: not node.status()["problems"], 30, "the holder is confirmed")
     with browser.visit(f"http://{node.http}/"):
         browser.shows("#lately", r"^1 critical problem in the last 24 hours: db, for \d+s from")
         browser.shows("#past", r"critical\s+(The service of the lock db is|db was) down.*\s\d+s\s")
