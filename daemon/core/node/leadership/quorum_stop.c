@@ -385,7 +385,8 @@ static void decide_as_leader(struct node *n)
     decide_on_stopping_voters(n, &all);
     adopt_cluster_stop(n, decide_on_programs(before, &all));
     release_waiting_voters(n, &all);
-    for (uint32_t i = 0; memcmp(&before, &q->cluster, sizeof before) && i < RAFT_MEMBERS_MAX; i++) {
+    for (uint32_t i = 0; memcmp(&before, &q->cluster, sizeof before) != 0 && i < RAFT_MEMBERS_MAX;
+         i++) {
         const raft_id id = q->members[i].id;
 
         q->members[i].needs_report =
