@@ -45,7 +45,9 @@ static void change(struct sim *s, struct sim_host *via, enum peer_change_kind ki
         if (s->now > until) {
             sim_violation(s, via, "no recovery: the change of node %u does not succeed", id);
         }
-        operator_ask(s, via, (struct peer_change){.kind = kind, .id = id}, round);
+        if (kind != PEER_CHANGE_ADD || !operator_correct_timeout(s, &s->hosts[id - 1])) {
+            operator_ask(s, via, (struct peer_change){.kind = kind, .id = id}, round);
+        }
         (void)sim_run_until(s, s->now + round, NULL);
     }
 }

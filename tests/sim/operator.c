@@ -282,6 +282,17 @@ void operator_hand_over(struct sim *s)
     }
 }
 
+bool operator_correct_timeout(struct sim *s, struct sim_host *h)
+{
+    if (!host_is_up(h) || h->timeout_ms >= s->knobs.timeout_ms) {
+        return false;
+    }
+    h->has_corrected_timeout = true;
+    h->restart_in = 1000;
+    host_crash(s, h, "the operator corrects its election timeout");
+    return true;
+}
+
 void operator_ask(struct sim *s, struct sim_host *h, struct peer_change want, sim_us t)
 {
     if (want.kind == PEER_CHANGE_ADD) {
@@ -400,10 +411,7 @@ static bool want_final(struct sim *s, const struct sim_host *by, struct peer_cha
         }
         return false;
     }
-    if (h->timeout_ms < s->knobs.timeout_ms) { /* the leader would refuse it */
-        h->has_corrected_timeout = true;
-        h->restart_in = 1000;
-        host_crash(s, h, "the operator corrects its election timeout");
+    if (operator_correct_timeout(s, h)) {
         return false;
     }
     *want = (struct peer_change){.kind = PEER_CHANGE_ADD, .id = spare};

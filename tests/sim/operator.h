@@ -9,5 +9,7 @@ void operator_hand_over(struct sim *s);
 void operator_recover(struct sim *s);
 /* One request to `h`, if it is up, with the timeout `t`. An addition gets its address here. */
 void operator_ask(struct sim *s, struct sim_host *h, struct peer_change want, sim_us t);
+/* Restarts a host whose election timeout the leader would refuse. Returns true if it did. */
+bool operator_correct_timeout(struct sim *s, struct sim_host *h);
 
 #endif
