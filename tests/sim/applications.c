@@ -73,7 +73,8 @@ enum runner { ROOT_EXEC, USER_EXEC, SIDECAR, RUNNERS };
 /* Without a list, only root's programs can be applications, so they are more frequent then. */
 static enum runner any_runner(struct sim *s)
 {
-    return !s->applications.has_list && sim_dice(s, 2) ? ROOT_EXEC : sim_dice(s, RUNNERS);
+    return !s->applications.has_list && sim_dice(s, 2) ? ROOT_EXEC
+                                                       : (enum runner)sim_dice(s, RUNNERS);
 }
 
 static struct sim_application any_program(struct sim *s, enum runner runner, uint32_t name,
@@ -127,7 +128,7 @@ static void install_on_most(struct sim *s, uint32_t number)
  * name of root's application on the same host. */
 static void install_visitor(struct sim *s, struct sim_host *h)
 {
-    const enum runner runner = sim_dice(s, RUNNERS);
+    const enum runner runner = (enum runner)sim_dice(s, RUNNERS);
     const uint32_t name = (uint32_t)sim_dice(s, SIM_APPLICATIONS);
     struct sim_application a = any_program(s, runner, name, sim_dice(s, 4));
 

@@ -386,7 +386,8 @@ void past_problems_encode(const struct past_problems *h, struct buf *out)
         buf_put_u32(out, p->member);
         buf_put_u8(out, p->severity == SEVERITY_CRITICAL);
         buf_put_u8(out, p->is_minor);
-        buf_put_u8(out, (p->is_end_unobserved || !p->has_ended) | p->is_start_unobserved << 1);
+        buf_put_u8(
+            out, (uint8_t)((p->is_end_unobserved || !p->has_ended) | p->is_start_unobserved << 1));
         buf_put_u8(out, !p->has_ended);
         records_put_text(out, problem_table[p->code].code_name);
         records_put_text(out, p->subject);
